@@ -72,7 +72,7 @@ internal static class Runner
         return 0;
     }
 
-    private static async Task<Figure[]> RunApartAsync(string[] arguments, string folder, TimeSpan patience, CancellationToken stop)
+    private static async Task<Figure[]> RunApartAsync(string[] arguments, string folder, TimeSpan timeout, CancellationToken stop)
     {
         string name = Directory.CreateDirectory(folder).Name;
         ProcessStartInfo start = ChildProcess.StartInfo([.. arguments, "--task", folder]);
@@ -81,7 +81,7 @@ internal static class Runner
         using Process process = Process.Start(start)!;
         try
         {
-            await process.WaitForExitAsync(stop).WaitAsync(patience, stop);
+            await process.WaitForExitAsync(stop).WaitAsync(timeout, stop);
             return process.ExitCode == 0
                 ? JsonSerializer.Deserialize<Figure[]>(File.ReadAllText(Path.Combine(folder, ResultsFile)), Json)!
                 : [Figure.Failure(name, $"its process ended with code {process.ExitCode}")];
@@ -90,7 +90,7 @@ internal static class Runner
         {
             process.Kill(entireProcessTree: true);
             await process.WaitForExitAsync(CancellationToken.None);
-            return [Figure.Failure(name, e is TimeoutException ? $"not done within {patience}" : "interrupted")];
+            return [Figure.Failure(name, e is TimeoutException ? $"not done within {timeout}" : "interrupted")];
         }
         finally
         {

@@ -24,7 +24,7 @@ internal static class FrontEnd
         WebApplication app = builder.Build();
         app.MapShop();
         app.MapGet("/ready", static (IKeyValueStore store, CancellationToken cancel) =>
-            ShopPages.AnswerAsync(async () => Results.Ok(await store.CountAsync(KeyRange.Prefix(Shop.Orders), cancellationToken: cancel))));
+            ShopPages.RespondAsync(async () => Results.Ok(await store.CountAsync(KeyRange.Prefix(Shop.Orders), cancellationToken: cancel))));
         string console = $"http://{builder.Configuration[Replicas]!.Split(',')[0]}/raftkv/";
         app.MapGet("/raftkv", () => Results.Redirect(console));
         return app;

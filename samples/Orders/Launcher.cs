@@ -15,7 +15,7 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
 
     // A process that exits sooner than this has a problem that a restart will not fix.
     private static readonly TimeSpan LifeMin = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan StopWaitLimit = TimeSpan.FromSeconds(15);
 
     private readonly CancellationTokenSource _stopping = new();
 
@@ -41,7 +41,7 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
                 $"Replica {number}", ports[number], $"--Port={ports[number]}", $"--RaftKv:Peers={peers}",
                 $"--RaftKv:DataDirectory={Path.Combine(folder, $"replica-{number}")}")),
         ];
-        await TellAddressAsync(ports[0]);
+        await ReportAddressAsync(ports[0]);
         int[] codes = await Task.WhenAll(all);
         return codes.Max();
     }
@@ -54,7 +54,7 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
         _stopping.Cancel();
     }
 
-    private async Task TellAddressAsync(string port)
+    private async Task ReportAddressAsync(string port)
     {
         using HttpClient client = new();
         using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(100));
@@ -74,8 +74,8 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
     {
         try
         {
-            using HttpResponseMessage answer = await client.GetAsync(address, _stopping.Token);
-            return answer.IsSuccessStatusCode;
+            using HttpResponseMessage response = await client.GetAsync(address, _stopping.Token);
+            return response.IsSuccessStatusCode;
         }
         catch (HttpRequestException)
         {
@@ -123,10 +123,10 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
     private static async Task<int> StopAsync(Process process)
     {
         process.StandardInput.Close();
-        using CancellationTokenSource patience = new(StopPatience);
+        using CancellationTokenSource timeout = new(StopWaitLimit);
         try
         {
-            await process.WaitForExitAsync(patience.Token);
+            await process.WaitForExitAsync(timeout.Token);
             return 0;
         }
         catch (OperationCanceledException)

@@ -24,9 +24,9 @@ internal static class ShopPages
     {
         app.MapGet("/", static () => Results.File(Path.Combine(AppContext.BaseDirectory, "Page/index.html"), "text/html; charset=utf-8"));
         app.MapGet("/shop.js", static () => Results.File(Path.Combine(AppContext.BaseDirectory, "Page/shop.js"), "text/javascript"));
-        app.MapGet("/shop", static (Shop shop, CancellationToken cancel) => AnswerAsync(async () => Results.Ok(await shop.ShowAsync(cancel))));
+        app.MapGet("/shop", static (Shop shop, CancellationToken cancel) => RespondAsync(async () => Results.Ok(await shop.ShowAsync(cancel))));
         app.MapPost("/orders", static (OrderRequest request, Shop shop, CancellationToken cancel) =>
-            AnswerAsync(async () => await shop.PlaceAsync(request, cancel) is { } order
+            RespondAsync(async () => await shop.PlaceAsync(request, cancel) is { } order
                 ? Results.Ok(order)
                 : Results.Problem($"There is not enough {request.Item}.", statusCode: StatusCodes.Status409Conflict)));
         if (app.Configuration.GetValue<bool>("StopsWithInput"))
@@ -34,11 +34,11 @@ internal static class ShopPages
     }
 
     // A client that gets 503 can retry with the same ID, and still creates only one order.
-    public static async Task<IResult> AnswerAsync(Func<Task<IResult>> answer)
+    public static async Task<IResult> RespondAsync(Func<Task<IResult>> response)
     {
         try
         {
-            return await answer();
+            return await response();
         }
         catch (InvalidRequestException wrong)
         {

@@ -58,7 +58,7 @@ public static class AzureBlobBackupTarget
         {
             return new BlobContainerClient(Environment.GetEnvironmentVariable(ConnectionVariable), container, options);
         }
-        catch (Exception wrong) when (wrong is FormatException or ArgumentException)
+        catch (Exception error) when (error is FormatException or ArgumentException)
         {
             // The SDK's message may quote a part of the secret.
             throw new ArgumentException($"This URL needs a connection string in {ConnectionVariable}. It is missing or malformed.");

@@ -43,19 +43,19 @@ internal sealed class BlobContainer(BlobContainerClient container, string prefix
     protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request)
     {
         BlobDownloadOptions range = new() { Range = new HttpRange(offset, buffer.Length) };
-        using BlobDownloadStreamingResult found =
+        using BlobDownloadStreamingResult response =
             await container.GetBlobClient(key).DownloadStreamingAsync(range, request.Token).ConfigureAwait(false);
-        return await request.ReceiveAsync(found.Content, found.Details.ContentRange, offset, buffer).ConfigureAwait(false);
+        return await request.ReceiveAsync(response.Content, response.Details.ContentRange, offset, buffer).ConfigureAwait(false);
     }
 
     protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? page, CancellationToken cancellationToken)
     {
-        Page<BlobHierarchyItem> found = await container
+        Page<BlobHierarchyItem> response = await container
             .GetBlobsByHierarchyAsync(BlobTraits.None, BlobStates.None, "/", Prefix, cancellationToken)
             .AsPages(page).FirstAsync(cancellationToken).ConfigureAwait(false);
-        return (found.Values.Where(static item => item.IsBlob).Select(static item => item.Blob.Name), found.ContinuationToken);
+        return (response.Values.Where(static item => item.IsBlob).Select(static item => item.Blob.Name), response.ContinuationToken);
     }
 
     protected override (int Status, string? Code)? ResponseOf(Exception failure) =>
-        failure is RequestFailedException { Status: not 0 } refused ? (refused.Status, refused.ErrorCode) : null;
+        failure is RequestFailedException { Status: not 0 } serviceError ? (serviceError.Status, serviceError.ErrorCode) : null;
 }

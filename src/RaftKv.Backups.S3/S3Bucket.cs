@@ -57,19 +57,19 @@ internal sealed class S3Bucket(Lazy<IAmazonS3> client, string bucket, string pre
     protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request)
     {
         GetObjectRequest get = new() { BucketName = bucket, Key = key, ByteRange = new ByteRange(offset, offset + buffer.Length - 1) };
-        using GetObjectResponse found = await client.Value.GetObjectAsync(get, request.Token).ConfigureAwait(false);
-        return await request.ReceiveAsync(found.ResponseStream, found.ContentRange, offset, buffer).ConfigureAwait(false);
+        using GetObjectResponse response = await client.Value.GetObjectAsync(get, request.Token).ConfigureAwait(false);
+        return await request.ReceiveAsync(response.ResponseStream, response.ContentRange, offset, buffer).ConfigureAwait(false);
     }
 
     protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? page, CancellationToken cancellationToken)
     {
         ListObjectsV2Request list = new() { BucketName = bucket, Prefix = Prefix, Delimiter = "/", ContinuationToken = page };
-        ListObjectsV2Response found = await client.Value.ListObjectsV2Async(list, cancellationToken).ConfigureAwait(false);
-        return (found.S3Objects?.Select(static file => file.Key) ?? [], found.NextContinuationToken);
+        ListObjectsV2Response response = await client.Value.ListObjectsV2Async(list, cancellationToken).ConfigureAwait(false);
+        return (response.S3Objects?.Select(static file => file.Key) ?? [], response.NextContinuationToken);
     }
 
     protected override (int Status, string? Code)? ResponseOf(Exception failure) =>
-        failure is AmazonS3Exception { StatusCode: not 0 } refused ? ((int)refused.StatusCode, refused.ErrorCode) : null;
+        failure is AmazonS3Exception { StatusCode: not 0 } serviceError ? ((int)serviceError.StatusCode, serviceError.ErrorCode) : null;
 
     [SuppressMessage("Security", "CA5351", Justification = "The protocol's checksum against damage in transit.")]
     private static string Digest(ArraySegment<byte> content) => Convert.ToBase64String(MD5.HashData(content));

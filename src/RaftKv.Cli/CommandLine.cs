@@ -30,7 +30,7 @@ public static class CommandLine
         {
             case "serve":
                 return ServeCommand.RunAsync(args[1..], around);
-            case "version" or "help" when args[1..].FirstOrDefault(given => given is ['-', ..] and not ("--help" or "-h")) is { } option:
+            case "version" or "help" when args[1..].FirstOrDefault(arg => arg is ['-', ..] and not ("--help" or "-h")) is { } option:
                 around.Errors.WriteLine($"raftkv {args[0]} has no option {option}.");
                 return Task.FromResult(2);
             case "--version" or "-version" or "version":

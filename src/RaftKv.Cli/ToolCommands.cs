@@ -14,60 +14,66 @@ namespace RaftKv.Cli;
 internal static class ToolCommands
 {
     // The conventional exit codes: 1 for a failure, and 2 for a usage error.
-    private const int Failed = 1;
-    private const int Misused = 2;
-    private const int Interrupted = 130;
+    private const int FailureExitCode = 1;
+    private const int UsageExitCode = 2;
+    private const int InterruptedExitCode = 130;
 
     /// <summary>Whether a command with this name exists.</summary>
-    public static bool Has(string name) => Unconnected().Subcommands.Any(command => command.Name == name);
+    public static bool Has(string name) => CreateWithoutOutput().Subcommands.Any(command => command.Name == name);
 
     /// <summary>Lists the commands with their descriptions, for the usage text.</summary>
     public static IEnumerable<(string Name, string Text)> List() =>
-        Unconnected().Subcommands.Select(command => (command.Name, command.Description ?? ""));
+        CreateWithoutOutput().Subcommands.Select(command => (command.Name, command.Description ?? ""));
 
     /// <summary>Runs a command.</summary>
     /// <returns>The process's exit code.</returns>
-    public static async Task<int> RunAsync(string[] args, Surroundings around)
+    public static async Task<int> RunAsync(string[] args, Surroundings environment)
     {
         // A key, a value or the name of a queue may begin with @, which the parser would otherwise treat as a response file.
         ParserConfiguration? literal = KeyCommands.Names.Contains(args[0]) || args[0] == "queues" ? new() { ResponseFileTokenReplacer = null } : null;
-        ParseResult parsed = Create(new ToolOutput(around.Output, around.Errors), around.Variables).Parse(args, literal);
-        if ((ArgumentCheck.UnknownOption(parsed, args) ?? ArgumentCheck.MisleadingPath(parsed)) is { } mistake)
+        ParseResult parsed = Create(new ToolOutput(environment.Output, environment.Errors), environment.Variables).Parse(args, literal);
+        if ((ArgumentCheck.UnknownOption(parsed, args) ?? ArgumentCheck.MisleadingPath(parsed)) is { } error)
         {
-            around.Errors.WriteLine(mistake);
-            return Misused;
+            environment.Errors.WriteLine(error);
+            return UsageExitCode;
         }
         if (parsed.Errors.Count > 0)
         {
             Command command = parsed.CommandResult.Command;
-            around.Errors.WriteLine(command is { Subcommands.Count: > 0, Action: null }
-                ? $"raftkv {command.Name} takes one of these commands: {string.Join(", ", command.Subcommands.Select(static one => one.Name))}."
+            environment.Errors.WriteLine(command is { Subcommands.Count: > 0, Action: null }
+                ? $"raftkv {command.Name} takes one of these commands: {string.Join(", ", command.Subcommands.Select(static sub => sub.Name))}."
                 : ArgumentCheck.StraySecret(parsed) ?? UrlText.Redact(parsed.Errors[0].Message));
-            return Misused;
+            return UsageExitCode;
         }
         try
         {
-            InvocationConfiguration configuration = new() { Output = around.Output, Error = around.Errors, EnableDefaultExceptionHandler = false };
-            return await parsed.InvokeAsync(configuration, around.Stop).ConfigureAwait(false);
+            InvocationConfiguration configuration = new()
+            {
+                Output = environment.Output,
+                Error = environment.Errors,
+                EnableDefaultExceptionHandler = false,
+            };
+            return await parsed.InvokeAsync(configuration, environment.Stop).ConfigureAwait(false);
         }
         catch (Exception e) when (e is IOException or RaftKvException or StorageException or UnauthorizedAccessException or SettingsException
             or InvalidRequestException or CompactedException or FutureRevisionException or InvalidDataException)
         {
-            const string Unknown = "The write may have happened.";
-            bool isUnsaid = e is RaftKvException { Outcome: WriteOutcome.Unknown } && !e.Message.Contains(Unknown, StringComparison.Ordinal);
-            around.Errors.WriteLine(TerminalText.Escape(isUnsaid ? $"{e.Message} {Unknown}" : e.Message, keepsLines: true));
+            const string UnknownOutcomeNote = "The write may have happened.";
+            bool needsOutcomeNote = e is RaftKvException { Outcome: WriteOutcome.Unknown }
+                && !e.Message.Contains(UnknownOutcomeNote, StringComparison.Ordinal);
+            environment.Errors.WriteLine(TerminalText.Escape(needsOutcomeNote ? $"{e.Message} {UnknownOutcomeNote}" : e.Message, keepsLines: true));
             if (e.Message.Contains("user name is empty", StringComparison.Ordinal))
-                around.Errors.WriteLine("This cluster requires authentication: add --user name:password.");
-            return Failed;
+                environment.Errors.WriteLine("This cluster requires authentication: add --user name:password.");
+            return FailureExitCode;
         }
         catch (OperationCanceledException)
         {
-            return Interrupted;
+            return InterruptedExitCode;
         }
     }
 
     /// <summary>All commands, with no output.</summary>
-    public static RootCommand Unconnected() => Create(new ToolOutput(TextWriter.Null, TextWriter.Null), new Hashtable());
+    public static RootCommand CreateWithoutOutput() => Create(new ToolOutput(TextWriter.Null, TextWriter.Null), new Hashtable());
 
     private static RootCommand Create(ToolOutput output, IDictionary variables) => new("RaftKv")
     {

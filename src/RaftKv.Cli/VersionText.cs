@@ -10,9 +10,9 @@ internal static class VersionText
     public static string Product { get; } =
         typeof(VersionText).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion ?? "0";
 
-    /// <param name="stated">The etcd version to report, or null for the default.</param>
-    public static string Text(string? stated) => $"""
-        etcd Version: {(string.IsNullOrEmpty(stated) ? EtcdApiOptions.EtcdVersion : stated)}
+    /// <param name="etcdVersion">The etcd version to report, or null for the default.</param>
+    public static string Text(string? etcdVersion) => $"""
+        etcd Version: {(string.IsNullOrEmpty(etcdVersion) ? EtcdApiOptions.EtcdVersion : etcdVersion)}
         RaftKv Version: {Product}
         .NET Version: {Environment.Version}
         OS/Arch: {OperatingSystemName}/{RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant()}

@@ -32,7 +32,7 @@ public static class ClientExtensions
             configure?.Invoke(options);
             if (options is { User: null, Password: "" })
                 options.Password = null;
-            return new StoreOwner(provider, Key: null).Own(new RaftKvClient(options));
+            return new StoreOwner(provider, Key: null).Register(new RaftKvClient(options));
         });
         return services.AddSingleton<IKeyValueStore>(provider => provider.GetRequiredService<RaftKvClient>());
     }
@@ -41,8 +41,8 @@ public static class ClientExtensions
     {
         foreach (IConfigurationSection setting in root.GetSection(Section).GetChildren())
         {
-            if (Set(setting, root, options) is { } mistake)
-                throw new RaftKvException(mistake, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+            if (Set(setting, root, options) is { } error)
+                throw new RaftKvException(error, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         }
     }
 
@@ -60,6 +60,6 @@ public static class ClientExtensions
         bool isPassword = setting.Key.Equals(nameof(options.Password), StringComparison.OrdinalIgnoreCase);
         if (value is null || (value.Length == 0 && !isPassword))
             return null;
-        return OptionReader.Set(options, setting.Key, value) is { } mistake ? $"{setting.Path} {mistake}" : null;
+        return OptionReader.Set(options, setting.Key, value) is { } error ? $"{setting.Path} {error}" : null;
     }
 }

@@ -16,7 +16,7 @@ public sealed class Mirror : IAsyncDisposable
     /// <summary>The latest values, all from the same revision.</summary>
     /// <exception cref="RaftKvException">The store has ended the watch, for example for lack of permissions, so the view would be stale.</exception>
     /// <exception cref="ObjectDisposedException">The store was closed while the mirror was following it.</exception>
-    public MirrorView Present => _follower.Failure is { } failure ? throw failure : _follower.Present;
+    public MirrorView Present => _follower.Failure is { } failure ? throw failure : _follower.Current;
 
     /// <summary>Completes when the mirror is closed or has failed. After a failure, <see cref="Present"/> throws the reason.</summary>
     public Task Completion => _follower.Completion;

@@ -39,14 +39,14 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private readonly TimeSpan _requestTimeout;
     private readonly ClientMetrics _metrics;
     private readonly ConnectionSet _connections;
-    private readonly Login _login;
+    private readonly ClientLogin _login;
     private readonly CallRunner _calls;
-    private readonly SharedReads _reads;
-    private readonly Writer _writer;
+    private readonly ReadBatcher _reads;
+    private readonly ClientWriter _writer;
     private readonly RemoteExpiringWrites _expiring;
     private readonly RemoteWatchHub _watches;
     private readonly CacheDeclarer _caches;
-    private readonly WatchStartRevision _present;
+    private readonly WatchStartRevision _watchStart;
     private int _isClosed;
 
     /// <summary>Creates a client. It connects on the first request.</summary>
@@ -61,20 +61,20 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     internal RaftKvClient(RaftKvClientOptions options, ChannelFactory? channels, TimeProvider? scheduler, ClientMetrics? metrics)
     {
         ArgumentNullException.ThrowIfNull(options);
-        RaftKvClientOptions read = ConnectionText.Resolve(options);
+        RaftKvClientOptions read = ConnectionStringParser.Resolve(options);
         ILogger log = (ILogger?)read.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
         TimeProvider time = scheduler ?? TimeProvider.System;
         _leaseTime = scheduler ?? Node.ContinuousClock.Instance;
         _connections = new ConnectionSet(read.Check(), read, channels ?? ((address, closed) => new HttpChannel(address, read, closed)), time, log);
         _requestTimeout = read.RequestTimeout;
         _metrics = metrics ?? new ClientMetrics();
-        _login = new Login(read.User, read.Password, read.CertificateFile is not null, Scheduler.Of(time));
+        _login = new ClientLogin(read.User, read.Password, read.CertificateFile is not null, Scheduler.Of(time));
         _calls = new CallRunner(_connections, _login, read.RequestTimeout, time, _metrics, _stopping.Token);
-        _reads = new SharedReads(_calls, time);
+        _reads = new ReadBatcher(_calls, time);
         _caches = new CacheDeclarer(_calls, time, log);
-        _writer = new Writer(_calls, read.RequestTimeout, read.AnswerBytesMax, time, _stopping.Token);
+        _writer = new ClientWriter(_calls, read.RequestTimeout, read.AnswerBytesMax, time, _stopping.Token);
         _watches = new RemoteWatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);
-        _present = new WatchStartRevision(async range =>
+        _watchStart = new WatchStartRevision(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeases(_calls);
         _expiring = new RemoteExpiringWrites(_writer, new SharedLeases(Leases, _leaseTime) { CallTimeout = new(time, read.RequestTimeout) });
@@ -97,25 +97,25 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
 
     TimeProvider IRemoteStore.Time => _leaseTime;
 
-    bool IRemoteStore.IsPlainEtcd => _writer.WasAlwaysRefused;
+    bool IRemoteStore.IsPlainEtcd => _writer.AreSessionsUnsupported;
 
     /// <inheritdoc/>
     public async ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
-        PutRequest request = Requests.Put(key, value, options);
+        PutRequest request = RequestMapper.Put(key, value, options);
         await _caches.BeforePutAsync(key, value, options, cancellationToken).ConfigureAwait(false);
-        await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
-        PutResponse done = (await _expiring.PutAsync(request, options, cancellationToken).ConfigureAwait(false)).Put;
-        return ResultMapper.Put(done, done.Header.Revision);
+        await _watchStart.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
+        PutResponse response = (await _expiring.PutAsync(request, options, cancellationToken).ConfigureAwait(false)).Put;
+        return ResultMapper.Put(response, response.Header.Revision);
     }
 
     /// <inheritdoc/>
     public async ValueTask<KeyValue?> GetAsync(
         ReadOnlyMemory<byte> key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        RangeOptions one = new() { Serializable = options?.Serializable ?? false, Revision = options?.Revision ?? 0 };
-        RangeResult found = await RangeAsync(KeyRange.Single(key), one, cancellationToken).ConfigureAwait(false);
+        RangeOptions rangeOptions = new() { Serializable = options?.Serializable ?? false, Revision = options?.Revision ?? 0 };
+        RangeResult found = await RangeAsync(KeyRange.Single(key), rangeOptions, cancellationToken).ConfigureAwait(false);
         return found.Items is [var pair] ? pair : null;
     }
 
@@ -123,22 +123,22 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask<RangeResult> RangeAsync(
         KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
-        RangeRequest request = Requests.Range(range, options);
-        if (SharedReads.MayShare(request))
+        RangeRequest request = RequestMapper.Range(range, options);
+        if (ReadBatcher.CanBatch(request))
         {
-            RangeResponse one = await _reads.ReadAsync(request, cancellationToken).ConfigureAwait(false);
-            return ResultMapper.Range(one, one.Header.Revision);
+            RangeResponse response = await _reads.ReadAsync(request, cancellationToken).ConfigureAwait(false);
+            return ResultMapper.Range(response, response.Header.Revision);
         }
         try
         {
             RangeResponse found = await _calls.RunAsync(
                 request.Serializable ? CallKind.LocalRead : CallKind.Read,
-                attempt => attempt.At.Keys.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
+                attempt => attempt.Endpoint.Keys.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
             return ResultMapper.Range(found, found.Header.Revision);
         }
-        catch (RpcException refused)
+        catch (RpcException rejection)
         {
-            throw await ExplainAsync(refused, range, request.Revision, cancellationToken).ConfigureAwait(false);
+            throw await CreateRevisionErrorAsync(rejection, range, request.Revision, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -148,13 +148,13 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     {
         RangeOptions read = options ?? new RangeOptions();
         RequestChecks.CheckPages(read);
-        long left = read.Limit == 0 ? long.MaxValue : read.Limit;
+        long remaining = read.Limit == 0 ? long.MaxValue : read.Limit;
         long revision = read.Revision;
-        for (KeyRange? rest = range; rest is not null && left > 0;)
+        for (KeyRange? rest = range; rest is not null && remaining > 0;)
         {
             RangeOptions page = new()
             {
-                Limit = (int)Math.Min(left, read.PageSize),
+                Limit = (int)Math.Min(remaining, read.PageSize),
                 Revision = revision,
                 Serializable = read.Serializable,
                 KeysOnly = read.KeysOnly,
@@ -165,10 +165,10 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             };
             RangeResult found = await RangeAsync(rest, page, cancellationToken).ConfigureAwait(false);
             revision = revision <= 0 ? found.Revision : revision;
-            left -= found.Items.Count;
+            remaining -= found.Items.Count;
             foreach (KeyValue pair in found.Items)
                 yield return pair;
-            rest = found.More ? After(rest, found.Items[^1].Key) : null;
+            rest = found.More ? RangeAfter(rest, found.Items[^1].Key) : null;
             cancellationToken.ThrowIfCancellationRequested();
         }
     }
@@ -184,48 +184,49 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask<DeleteResult> DeleteAsync(
         KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default)
     {
-        DeleteRangeRequest request = Requests.Delete(range, options?.ReturnPrevious ?? false);
-        await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
-        DeleteRangeResponse done =
+        DeleteRangeRequest request = RequestMapper.Delete(range, options?.ReturnPrevious ?? false);
+        await _watchStart.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
+        DeleteRangeResponse response =
             (await _writer.WriteAsync(new SessionWrite { DeleteRange = request }, cancellationToken).ConfigureAwait(false)).DeleteRange;
-        return ResultMapper.Delete(done, done.Header.Revision);
+        return ResultMapper.Delete(response, response.Header.Revision);
     }
 
     /// <inheritdoc/>
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
-        TxnRequest request = Requests.Transact(transaction);
+        TxnRequest request = RequestMapper.Transact(transaction);
         if (transaction is { Compares: [var first, ..], Success.Count: 0, Failure.Count: 0 })
         {
             // etcd serves a transaction without operations from one member's local state. Adding a read makes it linearizable.
-            RequestOp look = new() { RequestRange = Requests.Range(KeyRange.Single(first.Keys.Start), CountOnly) };
-            request.Success.Add(look);
-            request.Failure.Add(look);
+            RequestOp dummyRead = new() { RequestRange = RequestMapper.Range(KeyRange.Single(first.Keys.Start), CountOnly) };
+            request.Success.Add(dummyRead);
+            request.Failure.Add(dummyRead);
         }
-        await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
+        await _watchStart.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            TxnResponse done = transaction.IsReadOnly
-                ? await _calls.RunAsync(CallKind.Read, attempt => attempt.At.Keys.TxnAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+            TxnResponse response = transaction.IsReadOnly
+                ? await _calls.RunAsync(
+                    CallKind.Read, attempt => attempt.Endpoint.Keys.TxnAsync(request, attempt.Options).ResponseAsync, cancellationToken)
                     .ConfigureAwait(false)
                 : (await _expiring.TransactAsync(request, transaction, cancellationToken).ConfigureAwait(false)).Txn;
             if (transaction.Success.Count + transaction.Failure.Count == 0)
-                done.Responses.Clear();
-            return ResultMapper.Transact(done);
+                response.Responses.Clear();
+            return ResultMapper.Transact(response);
         }
-        catch (RaftKvException lost) when (lost is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
-            && status.Status.Detail != WriteStatuses.Changed && !TransactionWrites.AreCertain(Operation.Nested(transaction)))
+        catch (RaftKvException failure) when (failure is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
+            && status.Status.Detail != WriteStatuses.Changed && !TransactionWrites.AlwaysWrites(Operation.Nested(transaction)))
         {
             // Report an unknown outcome: the transaction has run, but it may have taken a branch that writes nothing.
-            string message = $"{lost.Message.TrimEnd('.')}. The write may have happened.";
-            throw new RaftKvException(message, WriteOutcome.Unknown, inner: status) { Error = lost.Error };
+            string message = $"{failure.Message.TrimEnd('.')}. The write may have happened.";
+            throw new RaftKvException(message, WriteOutcome.Unknown, inner: status) { Error = failure.Error };
         }
-        catch (RpcException refused)
+        catch (RpcException rejection)
         {
             // The server does not report which read it rejected. Assume the newest for a future revision, and the oldest for a compacted one.
-            IEnumerable<RangeOperation> reads = ReadsOfThePast(transaction).OrderBy(read => read.Revision);
-            RangeOperation read = Failures.IsFuture(refused) ? reads.Last() : reads.First();
-            throw await ExplainAsync(refused, read.Keys, read.Revision, cancellationToken).ConfigureAwait(false);
+            IEnumerable<RangeOperation> reads = HistoricalReads(transaction).OrderBy(read => read.Revision);
+            RangeOperation read = RpcErrors.IsFutureRevision(rejection) ? reads.Last() : reads.First();
+            throw await CreateRevisionErrorAsync(rejection, read.Keys, read.Revision, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -240,8 +241,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         WatchOptions watch = options ?? WatchAll;
         RequestChecks.Check(range);
         RequestChecks.CheckBatchBytes(watch.BatchBytesMax);
-        Task<long> from = watch.FromRevision == 0 ? _present.NextAsync(range) : Task.FromResult(watch.FromRevision);
-        return _watches.FollowAsync(range, watch, from, cancellationToken);
+        Task<long> from = watch.FromRevision == 0 ? _watchStart.NextAsync(range) : Task.FromResult(watch.FromRevision);
+        return _watches.WatchAsync(range, watch, from, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -255,18 +256,18 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
                 CallKind.Repeatable,
                 attempt =>
                 {
-                    wasRepeated = attempt.IsRepeated;
-                    return attempt.At.Keys.CompactAsync(request, attempt.Options).ResponseAsync;
+                    wasRepeated = attempt.MayBeDuplicate;
+                    return attempt.Endpoint.Keys.CompactAsync(request, attempt.Options).ResponseAsync;
                 },
                 cancellationToken).ConfigureAwait(false);
         }
-        catch (RpcException done) when (wasRepeated && Failures.IsCompacted(done))
+        catch (RpcException error) when (wasRepeated && RpcErrors.IsCompacted(error))
         {
             // The previous attempt or another client has already compacted the revision.
         }
-        catch (RpcException refused)
+        catch (RpcException rejection)
         {
-            throw await ExplainAsync(refused, KeyRange.All, revision, cancellationToken, isCompacting: true).ConfigureAwait(false);
+            throw await CreateRevisionErrorAsync(rejection, KeyRange.All, revision, cancellationToken, isCompacting: true).ConfigureAwait(false);
         }
     }
 
@@ -282,41 +283,41 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         _metrics.Dispose();
     }
 
-    private static KeyRange After(KeyRange range, ReadOnlyMemory<byte> lastKey)
+    private static KeyRange RangeAfter(KeyRange range, ReadOnlyMemory<byte> lastKey)
     {
         byte[] next = [.. lastKey.Span, 0];
         return range.End is { } end ? KeyRange.Between(next, end) : KeyRange.From(next);
     }
 
-    private static IEnumerable<RangeOperation> ReadsOfThePast(Transaction transaction) =>
+    private static IEnumerable<RangeOperation> HistoricalReads(Transaction transaction) =>
         transaction.Success.Concat(transaction.Failure).SelectMany(operation => operation switch
         {
             RangeOperation { Revision: not 0 } read => [read],
-            TransactionOperation nested => ReadsOfThePast(nested.Transaction),
+            TransactionOperation nested => HistoricalReads(nested.Transaction),
             _ => [],
         });
 
     // Builds the exception with the available revisions, which etcd's error lacks. A watch reports the compacted revision, and a read the current
     // one.
-    private async Task<Exception> ExplainAsync(
-        RpcException refused, KeyRange range, long revision, CancellationToken cancellationToken, bool isCompacting = false)
+    private async Task<Exception> CreateRevisionErrorAsync(
+        RpcException rejection, KeyRange range, long revision, CancellationToken cancellationToken, bool isCompacting = false)
     {
         KeyRange key = KeyRange.Single(range.Start);
-        if (Failures.IsFuture(refused))
+        if (RpcErrors.IsFutureRevision(rejection))
         {
-            RangeResult present = await RangeAsync(key, CountOnly, cancellationToken).ConfigureAwait(false);
-            return new FutureRevisionException(revision, present.Revision);
+            RangeResult current = await RangeAsync(key, CountOnly, cancellationToken).ConfigureAwait(false);
+            return new FutureRevisionException(revision, current.Revision);
         }
         // The compacted revision itself can still be read, but not compacted again.
-        WatchOptions since = new() { FromRevision = Math.Max(1, isCompacting ? revision - 1 : revision) };
+        WatchOptions watchOptions = new() { FromRevision = Math.Max(1, isCompacting ? revision - 1 : revision) };
         // The server must respond to a watch from a compacted revision. Any other watch may have nothing to report.
-        bool isCompacted = await IsCompactedAsync(key, since.FromRevision, cancellationToken).ConfigureAwait(false);
+        bool isCompacted = await IsCompactedAsync(key, watchOptions.FromRevision, cancellationToken).ConfigureAwait(false);
         using CancellationTokenSource timeout = new(isCompacted ? _requestTimeout : DroppedValueWait, _connections.Time);
-        using CancellationTokenSource enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
             // If the watch delivers a batch, the history is intact, so a value was dropped. The change that replaced the value arrives immediately.
-            await foreach (WatchBatch batch in WatchAsync(isCompacting || Interval.IsEmpty(range) ? key : range, since, enough.Token)
+            await foreach (WatchBatch batch in WatchAsync(isCompacting || EtcdKeyRange.IsEmpty(range) ? key : range, watchOptions, linked.Token)
                 .ConfigureAwait(false))
             {
                 return isCompacting ? new CompactedException(revision, revision) : CompactedException.Dropped(revision, batch.Revision, key: null);
@@ -336,17 +337,17 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     // A count reads no value, so only a compaction can fail it.
     private async Task<bool> IsCompactedAsync(KeyRange key, long revision, CancellationToken cancellationToken)
     {
-        RangeRequest count = Requests.Range(key, new RangeOptions { CountOnly = true, Revision = revision });
+        RangeRequest count = RequestMapper.Range(key, new RangeOptions { CountOnly = true, Revision = revision });
         try
         {
-            await _calls.RunAsync(CallKind.Read, attempt => attempt.At.Keys.RangeAsync(count, attempt.Options).ResponseAsync, cancellationToken)
+            await _calls.RunAsync(CallKind.Read, attempt => attempt.Endpoint.Keys.RangeAsync(count, attempt.Options).ResponseAsync, cancellationToken)
                 .ConfigureAwait(false);
             return false;
         }
-        catch (Exception failed) when (failed is RpcException or RaftKvException)
+        catch (Exception error) when (error is RpcException or RaftKvException)
         {
             // The caller must get the refusal of its own request, not the failure of this one.
-            return failed is RpcException refused && Failures.IsCompacted(refused);
+            return error is RpcException rejection && RpcErrors.IsCompacted(rejection);
         }
     }
 }

@@ -77,7 +77,7 @@ public sealed class RaftKvClientOptions
 
     internal RaftKvClientOptions Copy() => (RaftKvClientOptions)MemberwiseClone();
 
-    internal IEnumerable<string> Mistakes()
+    internal IEnumerable<string> GetErrors()
     {
         if ((CertificateFile is null) != (KeyFile is null))
             yield return "CertificateFile and KeyFile must be given together.";
@@ -86,8 +86,8 @@ public sealed class RaftKvClientOptions
         (string, string?)[] files = [(nameof(TrustedCaFile), TrustedCaFile), (nameof(CertificateFile), CertificateFile), (nameof(KeyFile), KeyFile)];
         foreach ((string name, string? file) in files)
         {
-            if (SecretFile.Mistake(name, file) is { } mistake)
-                yield return mistake;
+            if (SecretFile.FindError(name, file) is { } error)
+                yield return error;
         }
         if (RequestTimeout <= TimeSpan.Zero || RequestTimeout > TimeSpan.FromDays(1))
             yield return $"RequestTimeout is {RequestTimeout}, but must be above 0 and at most a day.";
@@ -105,39 +105,40 @@ public sealed class RaftKvClientOptions
     /// <exception cref="RaftKvException">The options are wrong; the message has one sentence for each mistake.</exception>
     internal IReadOnlyList<Uri> Check()
     {
-        List<string> mistakes = [.. Mistakes()];
+        List<string> errors = [.. GetErrors()];
         List<Uri> addresses = [];
         string scheme = TrustedCaFile is null && CertificateFile is null ? "http" : "https";
         // Do not split before the last @, because a password may contain commas. Error messages show only the text after the @.
-        int at = EndPoints.LastIndexOf('@') + 1;
-        IEnumerable<string> parts = EndPoints[at..].Split(',').Select((part, index) => (index == 0 ? EndPoints[..at] + part : part).Trim());
+        int hostStart = EndPoints.LastIndexOf('@') + 1;
+        IEnumerable<string> parts = EndPoints[hostStart..].Split(',').Select(
+            (part, index) => (index == 0 ? EndPoints[..hostStart] + part : part).Trim());
         foreach (string part in parts.Where(part => part.Length > 0))
         {
-            string whole = part.Contains("://", StringComparison.Ordinal) ? part : $"{scheme}://{part}";
-            if (!Uri.TryCreate(whole, UriKind.Absolute, out Uri? address) || address.Scheme is not ("http" or "https")
-                || address.Host.Length == 0 || address.PathAndQuery != "/" || address.UserInfo.Length > 0 || IsMisread(whole, address))
-                mistakes.Add(
+            string url = part.Contains("://", StringComparison.Ordinal) ? part : $"{scheme}://{part}";
+            if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? address) || address.Scheme is not ("http" or "https")
+                || address.Host.Length == 0 || address.PathAndQuery != "/" || address.UserInfo.Length > 0 || IsMisparsedAsIp(url, address))
+                errors.Add(
                     $"The endpoint '{part[(part.LastIndexOf('@') + 1)..].Split('=')[0]}' is not a valid address. "
                     + "Write host:port, http://host:port or https://host:port.");
             else
-                addresses.Add(HasPort(whole) ? address : new UriBuilder(address) { Port = 2379 }.Uri);
+                addresses.Add(HasPort(url) ? address : new UriBuilder(address) { Port = 2379 }.Uri);
         }
-        if (addresses.Count == 0 && mistakes.Count == 0)
-            mistakes.Add("EndPoints is empty. Write host:port of each member, separated by commas.");
-        return mistakes.Count == 0
+        if (addresses.Count == 0 && errors.Count == 0)
+            errors.Add("EndPoints is empty. Write host:port of each member, separated by commas.");
+        return errors.Count == 0
             ? addresses
-            : throw new RaftKvException(string.Join(' ', mistakes), WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+            : throw new RaftKvException(string.Join(' ', errors), WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
     }
 
     // Uri parses a bare port, such as 2379, as the IP address 0.0.9.75.
-    private static bool IsMisread(string whole, Uri address) =>
-        address.HostNameType == UriHostNameType.IPv4 && !AddressText.IsHost(whole[(address.Scheme.Length + 3)..].Split(':', '/')[0]);
+    private static bool IsMisparsedAsIp(string url, Uri address) =>
+        address.HostNameType == UriHostNameType.IPv4 && !AddressText.IsHost(url[(address.Scheme.Length + 3)..].Split(':', '/')[0]);
 
     // Inspects the text, because Uri.Port is 80 both for port 80 and for no port.
-    private static bool HasPort(string whole)
+    private static bool HasPort(string url)
     {
-        string address = whole.TrimEnd('/');
-        string before = address.TrimEnd('0', '1', '2', '3', '4', '5', '6', '7', '8', '9');
-        return before.Length < address.Length && before.EndsWith(':');
+        string address = url.TrimEnd('/');
+        string withoutPort = address.TrimEnd('0', '1', '2', '3', '4', '5', '6', '7', '8', '9');
+        return withoutPort.Length < address.Length && withoutPort.EndsWith(':');
     }
 }

@@ -20,7 +20,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
         while (true)
         {
             // The client generates the ID, so that a retry does not grant a second lease.
-            long lease = id == 0 ? Draw() : id;
+            long lease = id == 0 ? NewRandomId() : id;
             LeaseGrantRequest request = new() { ID = lease, TTL = seconds };
             try
             {
@@ -30,7 +30,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
                     await calls.RunAsync(kind, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
                 return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromSeconds(granted.TTL), Revision = granted.Header?.Revision ?? 0 };
             }
-            catch (RaftKvException taken) when (id == 0 && taken.Error == RaftKvError.LeaseTaken)
+            catch (RaftKvException conflict) when (id == 0 && conflict.Error == RaftKvError.LeaseTaken)
             {
                 // The random ID is in use. Retry with a new one.
             }
@@ -49,51 +49,53 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
         LeaseTimeToLiveRequest request = new() { ID = id, Keys = withKeys };
-        LeaseTimeToLiveResponse found = await calls.RunAsync(
-            CallKind.Read, attempt => attempt.At.Leases.LeaseTimeToLiveAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+        LeaseTimeToLiveResponse response = await calls.RunAsync(
+            CallKind.Read, attempt => attempt.Endpoint.Leases.LeaseTimeToLiveAsync(request, attempt.Options).ResponseAsync, cancellationToken)
             .ConfigureAwait(false);
-        if (found.TTL < 0)
+        if (response.TTL < 0)
             return null;
         return new LeaseStatus
         {
             Id = id,
-            TimeToLive = TimeSpan.FromSeconds(found.GrantedTTL),
-            Remaining = TimeSpan.FromSeconds(found.TTL),
+            TimeToLive = TimeSpan.FromSeconds(response.GrantedTTL),
+            Remaining = TimeSpan.FromSeconds(response.TTL),
             // etcd returns the keys unsorted.
-            Keys = [.. found.Keys.Select(key => key.Memory).Order(ByteOrder)],
+            Keys = [.. response.Keys.Select(key => key.Memory).Order(ByteOrder)],
         };
     }
 
     public async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken = default)
     {
-        LeaseLeasesResponse found = await calls.RunAsync(
-            CallKind.Read, attempt => attempt.At.Leases.LeaseLeasesAsync(new LeaseLeasesRequest(), attempt.Options).ResponseAsync, cancellationToken)
+        LeaseLeasesResponse response = await calls.RunAsync(
+            CallKind.Read, attempt => attempt.Endpoint.Leases.LeaseLeasesAsync(new LeaseLeasesRequest(), attempt.Options).ResponseAsync,
+            cancellationToken)
             .ConfigureAwait(false);
-        return [.. found.Leases.Select(lease => lease.ID).OrderBy(id => (ulong)id)];
+        return [.. response.Leases.Select(lease => lease.ID).OrderBy(id => (ulong)id)];
     }
 
     private static Comparer<ReadOnlyMemory<byte>> ByteOrder { get; } =
-        Comparer<ReadOnlyMemory<byte>>.Create(static (one, other) => one.Span.SequenceCompareTo(other.Span));
+        Comparer<ReadOnlyMemory<byte>>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span));
 
-    private static async Task<LeaseGrantResponse> GrantAsync(Attempt attempt, LeaseGrantRequest request)
+    private static async Task<LeaseGrantResponse> GrantAsync(CallAttempt attempt, LeaseGrantRequest request)
     {
         CallOptions options = ReserveScope.Current == ReserveUse.None
             ? attempt.Options
             : attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(SessionWrites.ReserveHeader, "true")]);
         try
         {
-            return await attempt.At.Leases.LeaseGrantAsync(request, options).ConfigureAwait(false);
+            return await attempt.Endpoint.Leases.LeaseGrantAsync(request, options).ConfigureAwait(false);
         }
-        catch (RpcException taken) when (attempt.IsRepeated && Failures.Judge(taken).Error == RaftKvError.LeaseTaken)
+        catch (RpcException conflict) when (attempt.MayBeDuplicate && RpcErrors.Classify(conflict).Error == RaftKvError.LeaseTaken)
         {
             // The previous attempt has granted the lease.
             return new LeaseGrantResponse { ID = request.ID, TTL = request.TTL };
         }
     }
 
-    private static async Task<long> KeepAliveAsync(Attempt attempt, long id)
+    private static async Task<long> KeepAliveAsync(CallAttempt attempt, long id)
     {
-        using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call = attempt.At.Renewals.LeaseKeepAlive(attempt.Options);
+        using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
+            attempt.Endpoint.Renewals.LeaseKeepAlive(attempt.Options);
         try
         {
             await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }).ConfigureAwait(false);
@@ -108,19 +110,20 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
             : throw new RpcException(new Status(StatusCode.Unavailable, "The server ended the call without a response."));
     }
 
-    private static async Task<LeaseRevokeResponse> RevokeAsync(Attempt attempt, long id)
+    private static async Task<LeaseRevokeResponse> RevokeAsync(CallAttempt attempt, long id)
     {
         try
         {
-            return await attempt.At.Leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }, attempt.Options).ConfigureAwait(false);
+            return await attempt.Endpoint.Leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }, attempt.Options).ConfigureAwait(false);
         }
-        catch (RpcException gone) when (attempt.IsRepeated && Failures.Judge(gone).Error == RaftKvError.LeaseNotFound)
+        catch (RpcException notFound) when (attempt.MayBeDuplicate && RpcErrors.Classify(notFound).Error == RaftKvError.LeaseNotFound)
         {
             return new LeaseRevokeResponse();
         }
     }
 
-    private static long Draw() => ExpiryLeaseIds.Outside(BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long))));
+    private static long NewRandomId() =>
+        ExpiryLeaseIds.MapOutsideRange(BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long))));
 
     private static RaftKvException NotFound(long id) =>
         new($"There is no lease {id}: it has expired, was revoked or was never "

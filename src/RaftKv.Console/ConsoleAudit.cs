@@ -14,10 +14,10 @@ internal sealed class ConsoleAudit(AuditTrail trail)
     private static readonly object BodyItem = new();
 
     /// <summary>Saves the request body for the audit trail, as the handler parsed it.</summary>
-    public static void NoteBody(HttpContext context, JsonElement body) => context.Items[BodyItem] = body;
+    public static void SaveBody(HttpContext context, JsonElement body) => context.Items[BodyItem] = body;
 
     /// <summary>Reads the body of a change that is refused before its handler runs, so that the trail shows what was attempted.</summary>
-    public static async Task NoteRefusedBodyAsync(HttpContext context)
+    public static async Task SaveRefusedBodyAsync(HttpContext context)
     {
         byte[] body = new byte[Math.Min(context.Request.ContentLength ?? RefusedBodyBytesMax, RefusedBodyBytesMax)];
         try
@@ -27,7 +27,7 @@ internal sealed class ConsoleAudit(AuditTrail trail)
             using JsonDocument document = JsonDocument.Parse(body.AsMemory(0, length));
             // Invalid UTF-8 in a string is only found when the string is read.
             new AuditTarget().AddJson(document.RootElement);
-            NoteBody(context, document.RootElement.Clone());
+            SaveBody(context, document.RootElement.Clone());
         }
         catch (Exception e) when (e is JsonException or InvalidOperationException or IOException or OperationCanceledException)
         {

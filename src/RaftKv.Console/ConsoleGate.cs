@@ -3,7 +3,7 @@ using System.Text.Json.Serialization.Metadata;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole;
 
@@ -16,16 +16,16 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets,
     public const string Header = "X-RaftKv-Console";
 
     /// <summary>Wraps the handler of a listing or a status. It is audited only if it is denied.</summary>
-    public RequestDelegate Read(RequestDelegate answer) => context => ServeAsync(context, answer, isWrite: false, isAudited: false);
+    public RequestDelegate Read(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: false, isAudited: false);
 
     /// <summary>Wraps the handler of a read that shows the content of one key or object. It is always audited.</summary>
-    public RequestDelegate Download(RequestDelegate answer) => context => ServeAsync(context, answer, isWrite: false, isAudited: true);
+    public RequestDelegate Download(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: false, isAudited: true);
 
     /// <summary>Wraps the handler of a change. It is always audited.</summary>
-    public RequestDelegate Write(RequestDelegate answer) => context => ServeAsync(context, answer, isWrite: true, isAudited: true);
+    public RequestDelegate Write(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: true, isAudited: true);
 
     /// <summary>Audits a stream now, before it sends any value.</summary>
-    public void RecordOpening(HttpContext context) => audit.Record(context, failure: null);
+    public void AuditStreamStart(HttpContext context) => audit.Record(context, failure: null);
 
     /// <summary>Whether the user may make changes.</summary>
     public async Task<bool> MayWriteAsync(HttpContext context)
@@ -37,10 +37,10 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets,
     }
 
     /// <summary>The keys that the user may neither see nor change.</summary>
-    public async ValueTask<ConfidentialKeys> HiddenFromAsync(HttpContext context)
+    public async ValueTask<ConfidentialKeys> GetHiddenKeysAsync(HttpContext context)
     {
-        bool isKnown = options.WritePolicy is not null || EndpointAccess.IsAuthorized(context);
-        return options.ShowsConfidentialKeys || (isKnown && await MayWriteAsync(context).ConfigureAwait(false))
+        bool isAuthorized = options.WritePolicy is not null || EndpointAccess.IsAuthorized(context);
+        return options.ShowsConfidentialKeys || (isAuthorized && await MayWriteAsync(context).ConfigureAwait(false))
             ? ConfidentialKeys.None
             : secrets.Keys;
     }
@@ -48,14 +48,14 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets,
     /// <summary>Refuses a request about a key that is hidden from its user.</summary>
     public async ValueTask RequireAccessAsync(HttpContext context, ReadOnlyMemory<byte> key)
     {
-        if ((await HiddenFromAsync(context).ConfigureAwait(false)).Contains(key))
+        if ((await GetHiddenKeysAsync(context).ConfigureAwait(false)).Contains(key))
             throw Confidential("This key is confidential.");
     }
 
     /// <summary>Refuses a backup that would contain keys that are hidden from the user.</summary>
     public async ValueTask RequireAccessToBackupAsync(HttpContext context)
     {
-        if (!(await HiddenFromAsync(context).ConfigureAwait(false)).IsEmpty
+        if (!(await GetHiddenKeysAsync(context).ConfigureAwait(false)).IsEmpty
             && await secrets.AreInBackupAsync(context.RequestAborted).ConfigureAwait(false))
             throw Confidential("A backup would contain confidential keys.");
     }
@@ -66,22 +66,22 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets,
     {
         T body = await JsonSerializer.DeserializeAsync(context.Request.Body, type, context.RequestAborted).ConfigureAwait(false)
             ?? throw new JsonException("The request has no content.");
-        ConsoleAudit.NoteBody(context, JsonSerializer.SerializeToElement(body, type));
+        ConsoleAudit.SaveBody(context, JsonSerializer.SerializeToElement(body, type));
         return body;
     }
 
     /// <summary>Sends a JSON response.</summary>
-    public static Task SendAsync<T>(HttpContext context, T answer, JsonTypeInfo<T> type, int status = StatusCodes.Status200OK)
+    public static Task SendAsync<T>(HttpContext context, T response, JsonTypeInfo<T> type, int status = StatusCodes.Status200OK)
     {
         context.Response.StatusCode = status;
-        return context.Response.WriteAsJsonAsync(answer, type, cancellationToken: context.RequestAborted);
+        return context.Response.WriteAsJsonAsync(response, type, cancellationToken: context.RequestAborted);
     }
 
     /// <summary>Sends an error response.</summary>
     public static Task RefuseAsync(HttpContext context, int status, string reason, bool mayHaveHappened = false) =>
-        SendAsync(context, new ErrorAnswer { Error = reason, MayHaveHappened = mayHaveHappened }, ConsoleJson.Default.ErrorAnswer, status);
+        SendAsync(context, new ErrorResponse { Error = reason, MayHaveHappened = mayHaveHappened }, ConsoleJson.Default.ErrorResponse, status);
 
-    private async Task ServeAsync(HttpContext context, RequestDelegate answer, bool isWrite, bool isAudited)
+    private async Task ServeAsync(HttpContext context, RequestDelegate handler, bool isWrite, bool isAudited)
     {
         context.Response.Headers.CacheControl = "no-store";
         context.Response.Headers.XContentTypeOptions = "nosniff";
@@ -90,20 +90,20 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets,
         {
             if (await FindRefusalAsync(context, isWrite).ConfigureAwait(false) is { } refusal)
             {
-                await ConsoleAudit.NoteRefusedBodyAsync(context).ConfigureAwait(false);
+                await ConsoleAudit.SaveRefusedBodyAsync(context).ConfigureAwait(false);
                 throw new BadHttpRequestException(refusal, StatusCodes.Status403Forbidden);
             }
-            await answer(context).ConfigureAwait(false);
+            await handler(context).ConfigureAwait(false);
         }
-        catch (Exception failed)
+        catch (Exception error)
         {
-            failure = failed;
-            if (failed is OperationCanceledException && context.RequestAborted.IsCancellationRequested)
+            failure = error;
+            if (error is OperationCanceledException && context.RequestAborted.IsCancellationRequested)
                 return;
-            if (context.Response.HasStarted || StatusOf(failed) is 0)
+            if (context.Response.HasStarted || StatusOf(error) is 0)
                 throw;
-            bool mayHaveHappened = isWrite && failed is RaftKvException { Outcome: WriteOutcome.Unknown };
-            await RefuseAsync(context, StatusOf(failed), failed.Message, mayHaveHappened).ConfigureAwait(false);
+            bool mayHaveHappened = isWrite && error is RaftKvException { Outcome: WriteOutcome.Unknown };
+            await RefuseAsync(context, StatusOf(error), error.Message, mayHaveHappened).ConfigureAwait(false);
         }
         finally
         {
@@ -114,7 +114,7 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets,
 
     private async Task<string?> FindRefusalAsync(HttpContext context, bool isWrite)
     {
-        if (!IsFromHere(context.Request, isWrite))
+        if (!IsSameOrigin(context.Request, isWrite))
         {
             return $"The console accepts requests only from its own page. Scripts must send the header {Header}, with any value. Behind a proxy, "
                 + "call UseForwardedHeaders so that the application sees the browser's address.";
@@ -124,24 +124,24 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets,
             : "This console is read-only. To allow changes, set WritePolicy or AllowsWrites.";
     }
 
-    private static BadHttpRequestException Confidential(string what) => new(
-        $"{what} Access requires the console's WritePolicy, an authorized user on a console with AllowsWrites, or the option "
+    private static BadHttpRequestException Confidential(string message) => new(
+        $"{message} Access requires the console's WritePolicy, an authorized user on a console with AllowsWrites, or the option "
         + "ShowsConfidentialKeys.",
         StatusCodes.Status403Forbidden);
 
     // The same-origin check. Newer browsers always send Sec-Fetch-Site, and all browsers send Origin with a POST.
-    private static bool IsFromHere(HttpRequest request, bool isWrite)
+    private static bool IsSameOrigin(HttpRequest request, bool isWrite)
     {
         string? site = request.Headers["Sec-Fetch-Site"];
         if (site == "same-origin")
             return true;
         string? origin = request.Headers.Origin;
         if (origin is not null)
-            return site is null && Uri.TryCreate(origin, UriKind.Absolute, out Uri? from) && from.Authority == request.Host.Value;
+            return site is null && Uri.TryCreate(origin, UriKind.Absolute, out Uri? originUri) && originUri.Authority == request.Host.Value;
         return site is null or "none" && (!isWrite || request.Headers.ContainsKey(Header));
     }
 
-    private static int StatusOf(Exception failed) => failed switch
+    private static int StatusOf(Exception error) => error switch
     {
         InvalidRequestException or JsonException or FormatException or FutureRevisionException => StatusCodes.Status400BadRequest,
         BadHttpRequestException bad => bad.StatusCode,

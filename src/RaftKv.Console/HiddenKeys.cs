@@ -2,15 +2,15 @@ namespace RaftKv.WebConsole;
 
 /// <summary>The confidential keys that the console hides from unauthorized users.</summary>
 /// <param name="store">The store.</param>
-/// <param name="marked">The prefixes that this application has marked.</param>
-internal sealed class HiddenKeys(KeyValueStore store, IReadOnlyList<string> marked)
+/// <param name="prefixes">The prefixes that this application has marked.</param>
+internal sealed class HiddenKeys(KeyValueStore store, IReadOnlyList<string> prefixes)
 {
     // The default prefix of the data protection keys. It is always hidden, because another application of the cluster may use it.
     private const string DataProtection = "data-protection/";
 
-    public ConfidentialKeys Keys { get; } = new([.. marked, DataProtection]);
+    public ConfidentialKeys Keys { get; } = new([.. prefixes, DataProtection]);
 
     /// <summary>Whether a backup may contain confidential keys.</summary>
     public async ValueTask<bool> AreInBackupAsync(CancellationToken cancellationToken) =>
-        marked.Count > 0 || await store.CountAsync(KeyRange.Prefix(DataProtection), null, cancellationToken).ConfigureAwait(false) > 0;
+        prefixes.Count > 0 || await store.CountAsync(KeyRange.Prefix(DataProtection), null, cancellationToken).ConfigureAwait(false) > 0;
 }

@@ -45,21 +45,21 @@ public static class WebConsoleExtensions
 
         TimeProvider time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         IHostApplicationLifetime lifetime = services.GetRequiredService<IHostApplicationLifetime>();
-        ClusterMonitor monitor = new(store, time);
+        ConsoleMonitor monitor = new(store, time);
         lifetime.ApplicationStarted.Register(() => monitor.Start(lifetime.ApplicationStopping));
         lifetime.ApplicationStopping.Register(monitor.Dispose);
 
         RouteGroupBuilder console = endpoints.MapGroup(pattern);
-        string[] marked =
+        string[] prefixes =
             [.. services.GetServices<ConfidentialPrefix>().Where(keys => keys.StoreKey == options.StoreKey).Select(static keys => keys.Prefix)];
         ConsoleAudit audit = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
-        ConsoleGate gate = new(options, new HiddenKeys(store, marked), audit);
+        ConsoleGate gate = new(options, new HiddenKeys(store, prefixes), audit);
         console.WithMetadata(gate);
         lifetime.ApplicationStarted.Register(() =>
         {
-            string may = options is { AllowsWrites: true, WritePolicy: null } ? "read and change" : "read";
-            if (EndpointAccess.IsLeftOpen(services, gate))
-                ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), may, pattern);
+            string allowedActions = options is { AllowsWrites: true, WritePolicy: null } ? "read and change" : "read";
+            if (EndpointAccess.IsUnprotected(services, gate))
+                ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), allowedActions, pattern);
         });
         PageFiles.Map(console);
         WorkOperations work = new(store, time);

@@ -27,7 +27,7 @@ internal static class ApiCalls
     public static void AddWrites(CallTable calls, WritesService writes)
     {
         calls.Add<OpenSessionRequest, OpenSessionResponse>("/raftkvpb.Writes/OpenSession", writes.OpenSession);
-        calls.AddCarrier<SessionWrite, SessionResult>("/raftkvpb.Writes/Write", writes.Write);
+        calls.AddWrapper<SessionWrite, SessionResult>("/raftkvpb.Writes/Write", writes.Write);
         calls.AddDuplex<WriteBatch, ResultBatch>("/raftkvpb.Writes/Stream", writes.Stream);
         calls.Add<DeclareCacheRequest, DeclareCacheResponse>("/raftkvpb.Writes/DeclareCache", writes.DeclareCache);
     }
@@ -111,7 +111,7 @@ internal static class ApiCalls
     }
 
     /// <summary>Adds gRPC's standard services: health checks and server reflection.</summary>
-    public static void AddOwn(CallTable calls, HealthService health, Lazy<ReflectionServiceImpl> reflection)
+    public static void AddGrpcStandard(CallTable calls, HealthService health, Lazy<ReflectionServiceImpl> reflection)
     {
         calls.Add<HealthCheckRequest, HealthCheckResponse>("/grpc.health.v1.Health/Check", health.Check);
         calls.AddStream<HealthCheckRequest, HealthCheckResponse>("/grpc.health.v1.Health/Watch", health.Watch);

@@ -8,8 +8,8 @@ namespace RaftKv.Etcd;
 /// </summary>
 /// <param name="records">The store's records.</param>
 /// <param name="name">The record's name.</param>
-/// <param name="read">Parses the record's bytes. It receives empty bytes if the record does not exist.</param>
-internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<ReadOnlyMemory<byte>, T> read)
+/// <param name="parse">Parses the record's bytes. It receives empty bytes if the record does not exist.</param>
+internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<ReadOnlyMemory<byte>, T> parse)
     where T : class
 {
     private Entry? _current;
@@ -61,10 +61,10 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
             || (e is RaftKvException { Error: RaftKvError.NotOpen } && !NeedsOpenStore))
         {
             // The store has stopped or is not open yet. Return the last known value; the call fails later if it uses the store.
-            return current ?? new Entry(read(default), 0, generation);
+            return current ?? new Entry(parse(default), 0, generation);
         }
         long version = record?.Version ?? 0;
-        current = new Entry(current?.Version == version ? current.Value : read(record?.Value ?? default), version, generation);
+        current = new Entry(current?.Version == version ? current.Value : parse(record?.Value ?? default), version, generation);
         Volatile.Write(ref _current, current);
         return current;
     }

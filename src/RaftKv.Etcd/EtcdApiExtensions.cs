@@ -51,23 +51,23 @@ public static class EtcdApiExtensions
         services.AddSingleton<IConnectionListenerFactory>(static provider => provider.GetRequiredService<SharedPortFactory>());
         ApplicationUrls urls = new();
         services.AddSingleton(urls).AddSingleton<IStartupFilter>(urls).AddSingleton<MatcherPolicy>(urls).AddSingleton<ApiLimits>();
-        services.AddSingleton<CallGate>().AddSingleton<CallTable>().AddSingleton<MemberRegistry>().AddSingleton<Headers>();
+        services.AddSingleton<CallGate>().AddSingleton<CallTable>().AddSingleton<MemberRegistry>().AddSingleton<ResponseHeaderFactory>();
         services.AddSingleton<IServiceMethodProvider<CallTable>>(static provider => provider.GetRequiredService<CallTable>());
-        services.AddSingleton<EndlessStreams>().AddSingleton<Probes>().AddSingleton<JsonGateway>();
+        services.AddSingleton<LongLivedStreams>().AddSingleton<HealthEndpoints>().AddSingleton<JsonGateway>();
         services.AddSingleton<CountedMarshallers>().AddSingleton<DirectCalls>().AddSingleton<CallAudit>();
         services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>().AddSingleton<WritesService>();
         services.AddSingleton<ElectionKeys>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
         services.AddSingleton<EtcdMetrics>();
         services.AddSingleton<RequestAdmission>().AddSingleton<ResponseMemory>();
-        services.AddOptions<SocketTransportOptions>().Configure<RequestAdmission>(static (sockets, admission) => admission.Limit(sockets));
-        services.AddSingleton<AuthStore>().AddSingleton<Access>().AddSingleton<AccessRules>().AddSingleton<AuthService>();
+        services.AddOptions<SocketTransportOptions>().Configure<RequestAdmission>(static (sockets, admission) => admission.ApplyLimits(sockets));
+        services.AddSingleton<AuthStore>().AddSingleton<AccessChecker>().AddSingleton<AccessRules>().AddSingleton<AuthService>();
         services.AddSingleton<SignIn>().AddSingleton<RootGate>().AddSingleton<ConfidentialAccess>();
-        services.AddSingleton<OpenApiWarning>().AddHostedService(static provider => provider.GetRequiredService<OpenApiWarning>());
-        services.AddSingleton<ITokens>(static provider =>
+        services.AddSingleton<UnprotectedApiWarning>().AddHostedService(static provider => provider.GetRequiredService<UnprotectedApiWarning>());
+        services.AddSingleton<ITokenProvider>(static provider =>
         {
             EtcdApiOptions api = provider.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
             TimeProvider time = provider.GetRequiredService<TimeProvider>();
-            return api.Jwt is { } jwt ? new JwtTokens(jwt, time) : new SimpleTokens(api.TokenTime, time);
+            return api.Jwt is { } jwt ? new JwtTokenProvider(jwt, time) : new SimpleTokenProvider(api.TokenTime, time);
         });
         services.AddSingleton<MemberPublication>().AddHostedService(static provider => provider.GetRequiredService<MemberPublication>());
         services.AddSingleton<MemberAlarms>().AddHostedService<PeerProbe>();
@@ -131,8 +131,8 @@ public static class EtcdApiExtensions
         {
             if (!context.Request.Path.StartsWithSegments(path))
                 return next(context);
-            if (!publication.HoldsCalls)
-                return gate.PassAsync(context, next);
+            if (!publication.BlocksCalls)
+                return gate.InvokeAsync(context, next);
             // Reject the request, because a member that has not caught up may not know that authentication is enabled.
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
             return context.Response.WriteAsync("This member has not caught up with a leader yet.\n");
@@ -178,13 +178,14 @@ public static class EtcdApiExtensions
         IServiceProvider services = endpoints.ServiceProvider;
         AddCalls(services.GetRequiredService<CallTable>(), services);
         RouteGroupBuilder api = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrls>());
-        api.MapGrpcService<CallTable>().WithMetadata(services.GetRequiredService<OpenApiWarning>())
-            .Add(services.GetRequiredService<RequestAdmission>().Guard);
-        services.GetRequiredService<Probes>().Map(api);
+        api.MapGrpcService<CallTable>().WithMetadata(services.GetRequiredService<UnprotectedApiWarning>())
+            .Add(services.GetRequiredService<RequestAdmission>().AddToEndpoint);
+        services.GetRequiredService<HealthEndpoints>().Map(api);
         services.GetRequiredService<EtcdMetrics>().Map(api);
         if (services.GetRequiredService<IOptions<EtcdApiOptions>>().Value.ServesJson)
             services.GetRequiredService<JsonGateway>().Map(api);
-        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(services.GetRequiredService<MemberPublication>().GiveUp);
+        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(
+            services.GetRequiredService<MemberPublication>().CancelServing);
     }
 
     private static void AddCalls(CallTable calls, IServiceProvider services)
@@ -199,7 +200,7 @@ public static class EtcdApiExtensions
         Lazy<ReflectionServiceImpl> reflection = new(static () => new ReflectionServiceImpl(
             new[] { RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor, HealthReflection.Descriptor }
                 .SelectMany(file => file.Services)));
-        ApiCalls.AddOwn(calls, services.GetRequiredService<HealthService>(), reflection);
+        ApiCalls.AddGrpcStandard(calls, services.GetRequiredService<HealthService>(), reflection);
     }
 
     // Sharing the application's server relies on private members of Kestrel. AddEtcdServer does not, so this remains only for backward compatibility.
@@ -208,8 +209,8 @@ public static class EtcdApiExtensions
         IServiceProvider services = kestrel.ApplicationServices;
         // A TLS port can be used without AddEtcdApi, so the service may be missing.
         ApiLimits limits = services.GetService<ApiLimits>() ?? new ApiLimits(null, services.GetRequiredService<ILogger<ApiLimits>>());
-        limits.Remember(kestrel.Limits);
-        services.GetService<ApplicationUrls>()?.Remember(kestrel, limits);
+        limits.CaptureInitial(kestrel.Limits);
+        services.GetService<ApplicationUrls>()?.RegisterServer(kestrel, limits);
         return new ApiPorts(kestrel, services) { HasDefaultTls = EndpointDefaults.HaveEnabledTls, LiftLimits = limits.LiftForPort };
     }
 }

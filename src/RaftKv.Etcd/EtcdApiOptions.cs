@@ -11,8 +11,8 @@ public sealed class EtcdApiOptions
     public string Version
     {
         get;
-        set => field = System.Version.TryParse(value, out Version? read) && read is { Major: 3, Minor: >= 4, Build: >= 0, Revision: < 0 }
-            ? (Stated = read).ToString()
+        set => field = System.Version.TryParse(value, out Version? parsed) && parsed is { Major: 3, Minor: >= 4, Build: >= 0, Revision: < 0 }
+            ? (ReportedVersion = parsed).ToString()
             : throw new ArgumentException($"{value} is not a supported etcd version; use 3.4.0 or later, such as 3.7.1");
     } = EtcdVersion;
 
@@ -127,8 +127,8 @@ public sealed class EtcdApiOptions
     /// <value>By default, the system's temporary folder. If that folder is in memory, use one on the store's disk.</value>
     public string TemporaryFolder { get; set; } = Path.GetTempPath();
 
-    internal Version Stated { get; private set; } = new(EtcdVersion);
+    internal Version ReportedVersion { get; private set; } = new(EtcdVersion);
 
     /// <summary>The storage version, which etcd reports since 3.6. It is empty for earlier versions.</summary>
-    internal string StorageVersion => Stated.Minor >= 6 ? $"{Stated.ToString(2)}.0" : "";
+    internal string StorageVersion => ReportedVersion.Minor >= 6 ? $"{ReportedVersion.ToString(2)}.0" : "";
 }

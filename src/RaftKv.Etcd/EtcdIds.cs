@@ -28,8 +28,8 @@ public static class EtcdIds
     {
         ulong[] ids = [.. members.Order()];
         byte[] bytes = new byte[ids.Length * sizeof(ulong)];
-        for (int at = 0; at < ids.Length; at++)
-            BinaryPrimitives.WriteUInt64BigEndian(bytes.AsSpan(at * sizeof(ulong)), ids[at]);
+        for (int index = 0; index < ids.Length; index++)
+            BinaryPrimitives.WriteUInt64BigEndian(bytes.AsSpan(index * sizeof(ulong)), ids[index]);
         return BinaryPrimitives.ReadUInt64BigEndian(SHA1.HashData(bytes));
     }
 

@@ -44,17 +44,17 @@ public static class EtcdDatabase
         [Alarms, Auth, Roles, Users, Cluster, Keys, Leases, Members, MembersRemoved, Meta];
 
     /// <summary>The maximum number of bytes that <see cref="WritePlace"/> writes.</summary>
-    internal const int PlaceBytesMax = PlaceBytes + 1;
+    internal const int RevisionKeyBytesMax = RevisionKeyBytes + 1;
 
-    private const int PlaceBytes = 17;
+    private const int RevisionKeyBytes = 17;
     private const byte Separator = (byte)'_';
     private const byte DeletionMark = (byte)'t';
 
     /// <summary>Decodes a revision key: the revision, the order within it, and the deletion mark. Returns false if the key is malformed.</summary>
     public static bool TryReadPlace(ReadOnlySpan<byte> key, out long revision, out long order, out bool isDeletion)
     {
-        (revision, order, isDeletion) = (0, 0, key.Length == PlaceBytes + 1 && key[PlaceBytes] == DeletionMark);
-        if ((key.Length != PlaceBytes && !isDeletion) || key[8] != Separator)
+        (revision, order, isDeletion) = (0, 0, key.Length == RevisionKeyBytes + 1 && key[RevisionKeyBytes] == DeletionMark);
+        if ((key.Length != RevisionKeyBytes && !isDeletion) || key[8] != Separator)
             return false;
         revision = BinaryPrimitives.ReadInt64BigEndian(key);
         order = BinaryPrimitives.ReadInt64BigEndian(key[9..]);
@@ -68,9 +68,9 @@ public static class EtcdDatabase
         destination[8] = Separator;
         BinaryPrimitives.WriteInt64BigEndian(destination[9..], order);
         if (!isDeletion)
-            return PlaceBytes;
-        destination[PlaceBytes] = DeletionMark;
-        return PlaceBytes + 1;
+            return RevisionKeyBytes;
+        destination[RevisionKeyBytes] = DeletionMark;
+        return RevisionKeyBytes + 1;
     }
 
     /// <summary>Reads a whole small bucket into a dictionary with text keys.</summary>
@@ -100,5 +100,5 @@ public static class EtcdDatabase
         ReadSmall(database, Cluster).TryGetValue("clusterVersion", out byte[]? version) ? Encoding.UTF8.GetString(version) : null;
 
     private static long RevisionIn(IReadOnlyDictionary<string, byte[]> meta, string name) =>
-        meta.TryGetValue(name, out byte[]? place) && TryReadPlace(place, out long revision, out _, out _) ? revision : 0;
+        meta.TryGetValue(name, out byte[]? revisionKey) && TryReadPlace(revisionKey, out long revision, out _, out _) ? revision : 0;
 }

@@ -67,14 +67,14 @@ public sealed class EtcdDirectory : IDisposable
     public static EtcdDirectory Open(string dataDirectory, string? logDirectory = null)
     {
         string member = Path.Combine(dataDirectory, MemberFolder);
-        string files = Path.Combine(member, "snap");
-        string database = Path.Combine(files, "db");
+        string snapFolder = Path.Combine(member, "snap");
+        string database = Path.Combine(snapFolder, "db");
         if (!File.Exists(database))
             throw new EtcdFileException(database, $"is missing, so the keys cannot be read. {Advice}");
         BoltFile opened = BoltFile.Open(database);
         try
         {
-            return Read(opened, files, WalLocator.Choose(opened, member, logDirectory));
+            return Read(opened, snapFolder, WalLocator.Choose(opened, member, logDirectory));
         }
         catch (Exception e)
         {
@@ -88,32 +88,32 @@ public sealed class EtcdDirectory : IDisposable
     /// <summary>Closes the database.</summary>
     public void Dispose() => Database.Dispose();
 
-    private static EtcdDirectory Read(BoltFile database, string files, string logFolder)
+    private static EtcdDirectory Read(BoltFile database, string snapFolder, string logFolder)
     {
         Dictionary<string, byte[]> meta = EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta);
         EtcdVersions.RequireKnown(database);
         bool hasMembers = EtcdVersions.HasMembersInDatabase(database);
-        ulong included = EtcdDatabase.NumberIn(meta, "consistent_index");
-        EtcdLog log = EtcdLog.Read(logFolder, entry => entry.Index > included || EtcdMembership.Concerns(entry));
-        ulong counted = Math.Max(included, log.NewestSnapshot.Index);
+        ulong consistentIndex = EtcdDatabase.NumberIn(meta, "consistent_index");
+        EtcdLog log = EtcdLog.Read(logFolder, entry => entry.Index > consistentIndex || EtcdMembership.Concerns(entry));
+        ulong coveredIndex = Math.Max(consistentIndex, log.NewestSnapshot.Index);
         EtcdMembership stored = MembershipBuckets.Read(database);
-        (ulong Index, EtcdMembership Members)? cut = hasMembers && stored.Members.Count > 0
-            ? (counted, stored)
-            : MembershipFile.ReadNewest(files, [.. log.Snapshots.Where(made => made.Index <= counted)]);
-        if (cut is { } later && later.Index > included)
+        (ulong Index, EtcdMembership Members)? baseline = hasMembers && stored.Members.Count > 0
+            ? (coveredIndex, stored)
+            : MembershipFile.ReadNewest(snapFolder, [.. log.Snapshots.Where(snapshot => snapshot.Index <= coveredIndex)]);
+        if (baseline is { } later && later.Index > consistentIndex)
         {
             // The leader sent a snapshot that etcd had not installed yet. Read that database instead.
-            string received = Path.Combine(files, later.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
+            string received = Path.Combine(snapFolder, later.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
             if (!File.Exists(received) || received == database.Path)
             {
                 throw new EtcdFileException(
-                    database.Path, $"ends at entry {included}, and the snapshot {received} with the later entries is missing. {Advice}");
+                    database.Path, $"ends at entry {consistentIndex}, and the snapshot {received} with the later entries is missing. {Advice}");
             }
             database.Dispose();
             BoltFile newer = BoltFile.Open(received);
             try
             {
-                return Read(newer, files, logFolder);
+                return Read(newer, snapFolder, logFolder);
             }
             catch
             {
@@ -121,20 +121,20 @@ public sealed class EtcdDirectory : IDisposable
                 throw;
             }
         }
-        if (log.LastIndex < included)
+        if (log.LastIndex < consistentIndex)
         {
             throw new EtcdFileException(
-                logFolder, $"ends at entry {log.LastIndex}, but the database includes entry {included}: the last files are missing. {Advice}");
+                logFolder, $"ends at entry {log.LastIndex}, but the database includes entry {consistentIndex}: the last files are missing. {Advice}");
         }
         // The membership is rebuilt by replaying the log from this point, so the log must have no gap.
-        if (log.FirstIndex > (cut?.Index ?? 0) + 1)
+        if (log.FirstIndex > (baseline?.Index ?? 0) + 1)
             throw new EtcdFileException(logFolder, $"begins with entry {log.FirstIndex}: files before that are missing. {Advice}");
-        EtcdDirectory directory = new(database, meta, log, cut?.Members ?? new EtcdMembership());
-        directory.Settle(cut?.Index ?? 0, stored, hasMembers, logFolder);
+        EtcdDirectory directory = new(database, meta, log, baseline?.Members ?? new EtcdMembership());
+        directory.ReplayMembership(baseline?.Index ?? 0, stored, hasMembers, logFolder);
         if (directory.Members.V2Keys.First is { } key)
         {
             throw new EtcdFileException(
-                Path.GetDirectoryName(files)!, $"holds keys of etcd's old v2 store, such as {key}, which RaftKv does not support; "
+                Path.GetDirectoryName(snapFolder)!, $"holds keys of etcd's old v2 store, such as {key}, which RaftKv does not support; "
                     + "start etcd again, copy the keys that you need to v3, delete all v2 keys, and stop etcd.");
         }
         return directory;
@@ -142,16 +142,16 @@ public sealed class EtcdDirectory : IDisposable
 
     // Replays the membership changes and advances Known. If this member is the only voter, all its entries are committed. A learner's entries may not
     // be, because the voter may have lost them in a crash. An uncommitted membership change is rejected, because it leaves the quorum unclear.
-    private void Settle(ulong cut, EtcdMembership stored, bool isLearnersMaxAFlag, string logFolder)
+    private void ReplayMembership(ulong baselineIndex, EtcdMembership stored, bool hasLearnerLimitFlag, string logFolder)
     {
-        foreach (EtcdLogEntry entry in Log.Entries.Where(entry => entry.Index > cut))
+        foreach (EtcdLogEntry entry in Log.Entries.Where(entry => entry.Index > baselineIndex))
         {
             if (entry.Index > Known && IsSoleVoter)
                 Known = entry.Index;
             // etcd commits the addition of a learner beyond its limit, but rejects it when applying it. Only the database shows the outcome, up to
             // Included.
-            bool isLearnerUnknown = Members.FurtherLearner(entry) is { } learner && !stored.Knows(learner);
-            if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && isLearnersMaxAFlag && entry.Index > Included))
+            bool isLearnerUnknown = Members.AdditionalLearnerId(entry) is { } learner && !stored.IsKnownId(learner);
+            if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && hasLearnerLimitFlag && entry.Index > Included))
             {
                 throw new EtcdFileException(
                     logFolder, $"ends with a membership change (entry {entry.Index}) that might not be committed; start etcd again, "

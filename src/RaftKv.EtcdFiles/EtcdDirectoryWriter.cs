@@ -32,23 +32,23 @@ public static class EtcdDirectoryWriter
             BusyFiles.DeleteDirectory(temporary);
         if (Directory.Exists(dataDirectory) && Directory.EnumerateFileSystemEntries(dataDirectory).Any())
             throw new EtcdFileException(dataDirectory, "is not empty; specify a directory that does not exist yet.");
-        string files = Path.Combine(temporary, "snap");
+        string snapFolder = Path.Combine(temporary, "snap");
         string log = Path.Combine(temporary, "wal");
-        PrivateFiles.CreateDirectory(files);
+        PrivateFiles.CreateDirectory(snapFolder);
         PrivateFiles.CreateDirectory(log);
         EtcdSnapshotWriter database = new(content, members);
-        using (FileStream file = PrivateFiles.Create(Path.Combine(files, "db")))
+        using (FileStream file = PrivateFiles.Create(Path.Combine(snapFolder, "db")))
         {
-            using ProgressStream told = new(file, database.Length, progress);
-            database.Write(told);
+            using ProgressStream output = new(file, database.Length, progress);
+            database.Write(output);
             PrivateFiles.Flush(file);
         }
-        using (FileStream file = PrivateFiles.Create(Path.Combine(log, EtcdLogWriter.FirstName)))
+        using (FileStream file = PrivateFiles.Create(Path.Combine(log, EtcdLogWriter.FirstSegmentName)))
         {
             WriteLog(new EtcdLogWriter(file), clusterId, self, [.. members.OrderBy(member => member.Id)]);
             PrivateFiles.Flush(file);
         }
-        PrivateFiles.FlushDirectory(files);
+        PrivateFiles.FlushDirectory(snapFolder);
         PrivateFiles.FlushDirectory(log);
         PrivateFiles.Move(temporary, Path.Combine(dataDirectory, EtcdDirectory.MemberFolder));
     }
@@ -56,12 +56,12 @@ public static class EtcdDirectoryWriter
     private static void WriteLog(EtcdLogWriter log, ulong clusterId, ulong self, EtcdMemberInfo[] members)
     {
         log.Begin(self, clusterId);
-        for (int at = 0; at < members.Length; at++)
+        for (int index = 0; index < members.Length; index++)
         {
-            ulong kind = members[at].IsLearner ? AddLearner : AddVoter;
-            ProtoWriter change = new ProtoWriter().Number(1, 0).Number(2, kind).Number(3, members[at].Id)
-                .Bytes(4, MemberJson.Write(members[at] with { ClientUrls = [] }));
-            log.Write(new EtcdLogEntry(1, (ulong)at + 1, true, change.ToArray()));
+            ulong kind = members[index].IsLearner ? AddLearner : AddVoter;
+            ProtoWriter change = new ProtoWriter().Number(1, 0).Number(2, kind).Number(3, members[index].Id)
+                .Bytes(4, MemberJson.Write(members[index] with { ClientUrls = [] }));
+            log.Write(new EtcdLogEntry(1, (ulong)index + 1, true, change.ToArray()));
         }
         log.Write(new HardState(1, members.First(member => !member.IsLearner).Id, (ulong)members.Length));
     }

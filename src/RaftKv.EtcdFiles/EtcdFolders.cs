@@ -27,8 +27,8 @@ public static class EtcdFolders
         foreach (EtcdMemberInfo member in members)
         {
             // A member's name can be any text, so fall back to its ID if it is not a valid folder name.
-            bool isFolder = member.Name.Length > 0 && member.Name[0] != '.' && member.Name.IndexOfAny(Path.GetInvalidFileNameChars()) < 0;
-            string name = isFolder ? member.Name : member.Id.ToString("x", CultureInfo.InvariantCulture);
+            bool isValidFolderName = member.Name.Length > 0 && member.Name[0] != '.' && member.Name.IndexOfAny(Path.GetInvalidFileNameChars()) < 0;
+            string name = isValidFolderName ? member.Name : member.Id.ToString("x", CultureInfo.InvariantCulture);
             string directory = members.Count == 1 ? folder : Path.Combine(folder, name);
             EtcdDirectoryWriter.Write(directory, clusterId, member.Id, members, content, progress);
             directories.Add(directory);

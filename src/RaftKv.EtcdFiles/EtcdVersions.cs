@@ -28,22 +28,24 @@ public static class EtcdVersions
     public static void RequireKnown(BoltFile database)
     {
         ArgumentNullException.ThrowIfNull(database);
-        if (Array.Find(StatedIn(database), IsLater) is { } later)
+        if (Array.Find(ReadVersions(database), IsLater) is { } later)
+        {
             throw new EtcdFileException(database.Path,
                 $"is from etcd {later}, but this release supports files up to {NewestKnown}; use a newer release of RaftKv.");
+        }
     }
 
     /// <summary>
     /// Whether the database is from etcd 3.6 or later. Those versions read the members from the database, and have a configurable learner limit.
     /// </summary>
     internal static bool HasMembersInDatabase(BoltFile database) =>
-        StatedIn(database) is [_, ..] versions && Array.TrueForAll(versions, version => Parse(version).CompareTo((3, 6)) >= 0);
+        ReadVersions(database) is [_, ..] versions && Array.TrueForAll(versions, version => Parse(version).CompareTo((3, 6)) >= 0);
 
-    private static string[] StatedIn(BoltFile database)
+    private static string[] ReadVersions(BoltFile database)
     {
         byte[]? storage = EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta).GetValueOrDefault("storageVersion");
-        string?[] stated = [storage is null ? null : Encoding.UTF8.GetString(storage), EtcdDatabase.ClusterVersion(database)];
-        return [.. stated.OfType<string>()];
+        string?[] versions = [storage is null ? null : Encoding.UTF8.GetString(storage), EtcdDatabase.ClusterVersion(database)];
+        return [.. versions.OfType<string>()];
     }
 
     private static (int Major, int Minor) Parse(string version)

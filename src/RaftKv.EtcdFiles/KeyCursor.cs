@@ -60,7 +60,7 @@ public sealed class KeyCursor
             switch (fields.Field)
             {
                 case 1:
-                    _key = Place(record, fields.Bytes);
+                    _key = RangeWithin(record, fields.Bytes);
                     break;
                 case 2:
                     CreateRevision = (long)fields.Number;
@@ -69,7 +69,7 @@ public sealed class KeyCursor
                     Version = (long)fields.Number;
                     break;
                 case 5:
-                    _value = Place(record, fields.Bytes);
+                    _value = RangeWithin(record, fields.Bytes);
                     break;
                 case 6:
                     Lease = (long)fields.Number;
@@ -81,9 +81,9 @@ public sealed class KeyCursor
         return true;
     }
 
-    private static (int Start, int Length) Place(ReadOnlySpan<byte> record, ReadOnlySpan<byte> part) =>
+    private static (int Start, int Length) RangeWithin(ReadOnlySpan<byte> record, ReadOnlySpan<byte> part) =>
         record.Overlaps(part, out int start) ? (start, part.Length) : default;
 
-    private EtcdFileException Damaged(string what) =>
-        EtcdFileException.Damaged(_database.Path, 0, $"the entry {Convert.ToHexString(_entries.Key)} in its key bucket {what}");
+    private EtcdFileException Damaged(string problem) =>
+        EtcdFileException.Damaged(_database.Path, 0, $"the entry {Convert.ToHexString(_entries.Key)} in its key bucket {problem}");
 }

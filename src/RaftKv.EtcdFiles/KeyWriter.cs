@@ -12,7 +12,7 @@ public sealed class KeyWriter
     private const int HeadBytesMax = 64;
 
     private readonly IEntryTarget _target;
-    private readonly byte[] _place = new byte[EtcdDatabase.PlaceBytesMax];
+    private readonly byte[] _revisionKey = new byte[EtcdDatabase.RevisionKeyBytesMax];
     private byte[] _record = new byte[4096];
     private int _length;
 
@@ -60,8 +60,9 @@ public sealed class KeyWriter
             _record = new byte[Math.Max(2 * _record.Length, bytes + HeadBytesMax)];
     }
 
-    private void End((long Revision, int Order) place, bool isDeletion) =>
-        _target.Add(_place.AsSpan(0, EtcdDatabase.WritePlace(_place, place.Revision, place.Order, isDeletion)), _record.AsSpan(0, _length));
+    private void End((long Revision, int Order) position, bool isDeletion) =>
+        _target.Add(
+            _revisionKey.AsSpan(0, EtcdDatabase.WritePlace(_revisionKey, position.Revision, position.Order, isDeletion)), _record.AsSpan(0, _length));
 
     // As in proto3, empty and zero fields are omitted.
     private void Bytes(int field, ReadOnlySpan<byte> bytes)

@@ -6,7 +6,7 @@ namespace RaftKv.EtcdFiles;
 /// <param name="progress">Receives the number of bytes written and the total size. May be null.</param>
 internal sealed class ProgressStream(Stream inner, long total, Action<long, long>? progress) : Stream
 {
-    private long _done;
+    private long _bytesWritten;
 
     public override bool CanRead => false;
 
@@ -18,15 +18,15 @@ internal sealed class ProgressStream(Stream inner, long total, Action<long, long
 
     public override long Position
     {
-        get => _done;
+        get => _bytesWritten;
         set => throw new NotSupportedException();
     }
 
     public override void Write(byte[] buffer, int offset, int count)
     {
         inner.Write(buffer, offset, count);
-        _done += count;
-        progress?.Invoke(_done, total);
+        _bytesWritten += count;
+        progress?.Invoke(_bytesWritten, total);
     }
 
     public override void Flush() => inner.Flush();

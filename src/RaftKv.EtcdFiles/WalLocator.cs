@@ -11,36 +11,38 @@ namespace RaftKv.EtcdFiles;
 /// </remarks>
 internal static class WalLocator
 {
-    /// <exception cref="EtcdFileException">The log in <paramref name="named"/> may belong to an earlier database.</exception>
-    public static string Choose(BoltFile database, string member, string? named)
+    /// <exception cref="EtcdFileException">The log in <paramref name="walDirectory"/> may belong to an earlier database.</exception>
+    public static string Choose(BoltFile database, string member, string? walDirectory)
     {
         string inner = Path.Combine(member, "wal");
-        if (string.IsNullOrEmpty(named) || Path.GetRelativePath(inner, named) == ".")
+        if (string.IsNullOrEmpty(walDirectory) || Path.GetRelativePath(inner, walDirectory) == ".")
             return inner;
-        ulong included = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta), "consistent_index");
+        ulong consistentIndex = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta), "consistent_index");
         // If the log in member/wal ends before the database does, etcd has continued in --wal-dir.
-        if (Read(inner) is not { } own || own.LastIndex < included)
+        if (Read(inner) is not { } innerLog || innerLog.LastIndex < consistentIndex)
         {
-            RequireSameRestore(member, named, included);
-            return named;
+            RequireSameRestore(member, walDirectory, consistentIndex);
+            return walDirectory;
         }
-        if (Read(named) is not { } other || End(other) == End(own))
+        if (Read(walDirectory) is not { } outerLog || EndState(outerLog) == EndState(innerLog))
             return inner;
         throw new EtcdFileException(
-            named, $"holds an etcd log, but {inner} holds another log that matches the database. If {member} was restored or copied since etcd last "
-                + $"ran, the log in {named} is outdated: remove the files *.wal in it. "
+            walDirectory,
+            $"holds an etcd log, but {inner} holds another log that matches the database. If {member} was restored or copied since etcd last "
+                + $"ran, the log in {walDirectory} is outdated: remove the files *.wal in it. "
                 + $"Move {inner} away instead only if etcd has run on this same database with that --wal-dir.");
     }
 
     // Checks that the log in --wal-dir belongs to this restore. A restore writes a snapshot with term 1 at the database's last index, and records it
     // in its log.
-    private static void RequireSameRestore(string member, string named, ulong included)
+    private static void RequireSameRestore(string member, string walDirectory, ulong consistentIndex)
     {
-        string snapshot = Path.Combine(member, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{included:x16}.snap"));
-        if (File.Exists(snapshot) && Read(named) is { } log && log.LastIndex > included && !log.Snapshots.Contains((included, 1UL)))
+        string snapshot = Path.Combine(member, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{consistentIndex:x16}.snap"));
+        if (File.Exists(snapshot) && Read(walDirectory) is { } log && log.LastIndex > consistentIndex
+            && !log.Snapshots.Contains((consistentIndex, 1UL)))
         {
             throw new EtcdFileException(
-                named, $"holds a log that was not written by the restore of {member}; "
+                walDirectory, $"holds a log that was not written by the restore of {member}; "
                     + "specify the --wal-dir that the restore used, or remove the files *.wal in this directory and restore again. "
                     + "Only if etcd has run on this database with this log, start etcd again and stop it gracefully.");
         }
@@ -48,5 +50,6 @@ internal static class WalLocator
 
     private static EtcdLog? Read(string folder) => EtcdLog.Exists(folder) ? EtcdLog.Read(folder, static _ => false) : null;
 
-    private static (ulong, ulong, ulong, ulong, HardState) End(EtcdLog log) => (log.ClusterId, log.NodeId, log.LastIndex, log.LastTerm, log.State);
+    private static (ulong, ulong, ulong, ulong, HardState) EndState(EtcdLog log) =>
+        (log.ClusterId, log.NodeId, log.LastIndex, log.LastTerm, log.State);
 }

@@ -9,10 +9,10 @@ namespace RaftKv.Caching;
 /// </summary>
 internal sealed class LocalHybridCache(IFusionCache cache, TagEntries tagEntries, EntryRules rules) : HybridCache, IDisposable
 {
-    private static readonly FusionCacheEntryOptions Everywhere =
+    private static readonly FusionCacheEntryOptions AllReplicas =
         new() { AllowBackgroundBackplaneOperations = false, ReThrowBackplaneExceptions = false };
 
-    private static readonly FusionCacheEntryOptions Elsewhere = Everywhere.Duplicate().SetSkipMemoryCacheWrite(true);
+    private static readonly FusionCacheEntryOptions OtherReplicas = AllReplicas.Duplicate().SetSkipMemoryCacheWrite(true);
 
     private static readonly FusionCacheEntryOptions Peek =
         new() { SkipMemoryCacheWrite = true, SkipBackplaneNotifications = true, MemoryLockTimeout = TimeSpan.Zero };
@@ -104,7 +104,7 @@ internal sealed class LocalHybridCache(IFusionCache cache, TagEntries tagEntries
             return;
         bool fits = true;
         await cache.SetAsync(key, value, entry => fits = rules.Apply(entry, options, value), tags, CancellationToken.None).ConfigureAwait(false);
-        Task invalidation = cache.RemoveAsync(key, fits ? Elsewhere : Everywhere, CancellationToken.None).AsTask();
+        Task invalidation = cache.RemoveAsync(key, fits ? OtherReplicas : AllReplicas, CancellationToken.None).AsTask();
         await WaitAsync(invalidation, cancellationToken).ConfigureAwait(false);
     }
 
@@ -131,7 +131,7 @@ internal sealed class LocalHybridCache(IFusionCache cache, TagEntries tagEntries
         ? cache.GetOrDefaultAsync<T>(key, default, options: null, token)
         : cache.GetOrSetAsync(key, default(T), Peek, tags: null, token);
 
-    private Task StartRemoval(string key) => cache.RemoveAsync(key, Everywhere, CancellationToken.None).AsTask();
+    private Task StartRemoval(string key) => cache.RemoveAsync(key, AllReplicas, CancellationToken.None).AsTask();
 
     // Uses Clear for the wildcard tag, because FusionCache's RemoveByTag("*") takes effect only on the other replicas.
     private Task StartRemovalByTag(string tag) => tag == "*" ? cache.ClearAsync(allowFailSafe: true).AsTask() : RemoveOneTagAsync(tag);

@@ -92,7 +92,7 @@ public static class RaftKvCacheExtensions
     {
         // Notifications contain cache keys.
         services.AddSingleton(new ConfidentialPrefix(prefix, storeKey));
-        HistoryBound.Add(services, _ => storeKey);
+        HistoryLimitService.Add(services, _ => storeKey);
         return (provider, cache, options, entries) =>
         {
             IKeyValueStore store = provider.GetKeyedService<IKeyValueStore>(storeKey) ?? throw new InvalidOperationException(

@@ -28,7 +28,7 @@ internal sealed partial class StoreBackplane(
     private readonly TaskCompletionSource<bool> _connectedInTime = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<BackplaneSubscriptionOptions> _subscription = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile KeyValue? _received;
-    private Outbox _outbox = null!;
+    private BackplaneOutbox _outbox = null!;
 
     // The revision up to which all notifications were received, or null before the first connection.
     private long? _position;
@@ -37,7 +37,7 @@ internal sealed partial class StoreBackplane(
     /// <summary>Installs this backplane in the cache. Waits briefly for the store, so that a normal start does not have to reset the cache.</summary>
     public void Attach()
     {
-        _outbox = new Outbox(PutAsync);
+        _outbox = new BackplaneOutbox(PutAsync);
         cache.SetupBackplane(this);
         _ = Task.Run(RunAsync);
         _connectedInTime.Task.Wait(ConnectTimeMax);
@@ -62,8 +62,8 @@ internal sealed partial class StoreBackplane(
     public ValueTask PublishAsync(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
         new(_outbox.SendAsync(message).WaitAsync(token));
 
-    private static bool AreSame(KeyValue? one, KeyValue? other) =>
-        one?.ModRevision == other?.ModRevision && (one is null || one.Value.Span.SequenceEqual(other!.Value.Span));
+    private static bool AreSame(KeyValue? first, KeyValue? second) =>
+        first?.ModRevision == second?.ModRevision && (first is null || first.Value.Span.SequenceEqual(second!.Value.Span));
 
     private static BackplaneMessage? Read(KeyValue? pair)
     {
@@ -73,7 +73,7 @@ internal sealed partial class StoreBackplane(
                 ? message
                 : null;
         }
-        catch (Exception unreadable) when (unreadable is FormatException or ArgumentException or IndexOutOfRangeException)
+        catch (Exception error) when (error is FormatException or ArgumentException or IndexOutOfRangeException)
         {
             return null;
         }
@@ -95,7 +95,7 @@ internal sealed partial class StoreBackplane(
         BackgroundTrace.Suppress();
         BackplaneSubscriptionOptions subscription = await _subscription.Task.ConfigureAwait(false);
         byte[] key = await KeyAsync().ConfigureAwait(false);
-        string? logged = null;
+        string? lastLoggedError = null;
         while (!_stopping.IsCancellationRequested)
         {
             try
@@ -103,7 +103,7 @@ internal sealed partial class StoreBackplane(
                 RangeResult start = await store.RangeAsync(KeyRange.Single(key), cancellationToken: _stopping.Token).ConfigureAwait(false);
                 bool isReconnection = !_connectedInTime.TrySetResult(true);
                 long position = await ChoosePositionAsync(start, isReconnection, subscription).ConfigureAwait(false);
-                logged = null;
+                lastLoggedError = null;
                 await subscription.ConnectHandlerAsync!(new BackplaneConnectionInfo(isReconnection)).ConfigureAwait(false);
                 await FollowAsync(key, position, subscription).ConfigureAwait(false);
             }
@@ -112,8 +112,8 @@ internal sealed partial class StoreBackplane(
                 // An embedded store closes before the services are disposed.
                 if (_stopping.IsCancellationRequested || (StoreEnvironment.IsEmbedded(store) && failure is ObjectDisposedException))
                     return;
-                if (failure.Message != logged)
-                    LogInterrupted(logger, cache.CacheName, logged = failure.Message);
+                if (failure.Message != lastLoggedError)
+                    LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);
             }
             await Task.Delay(Pause, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -137,10 +137,10 @@ internal sealed partial class StoreBackplane(
     // Returns or throws when the watch can no longer be trusted.
     private async Task FollowAsync(byte[] key, long revision, BackplaneSubscriptionOptions subscription)
     {
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
-        Task[] tasks = [CheckAsync(key, either.Token), ReceiveAsync(key, revision, subscription, either.Token)];
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+        Task[] tasks = [CheckAsync(key, linked.Token), ReceiveAsync(key, revision, subscription, linked.Token)];
         Task first = await Task.WhenAny(tasks).ConfigureAwait(false);
-        await either.CancelAsync().ConfigureAwait(false);
+        await linked.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await first.ConfigureAwait(false);
     }
@@ -176,15 +176,15 @@ internal sealed partial class StoreBackplane(
     private async Task CheckAsync(byte[] key, CancellationToken token)
     {
         using PeriodicTimer timer = new(CheckInterval, time);
-        for (long due = 0; await timer.WaitForNextTickAsync(token).ConfigureAwait(false);)
+        for (long expectedRevision = 0; await timer.WaitForNextTickAsync(token).ConfigureAwait(false);)
         {
             await _outbox.ResendAsync().ConfigureAwait(false);
             KeyValue? received = _received;
             KeyValue? stored = await store.GetAsync(key, cancellationToken: token).ConfigureAwait(false);
             (long receivedAt, long storedAt) = (received?.ModRevision ?? 0, stored?.ModRevision ?? 0);
-            if (receivedAt < due || (storedAt <= receivedAt && !AreSame(stored, received)))
+            if (receivedAt < expectedRevision || (storedAt <= receivedAt && !AreSame(stored, received)))
                 return;
-            due = storedAt;
+            expectedRevision = storedAt;
         }
     }
 

@@ -38,8 +38,8 @@ internal sealed class CompletionWrites
     {
         lock (_transactions)
         {
-            return Transaction.When([.. _transactions.SelectMany(static one => one.Compares)])
-                .Then([.. _transactions.SelectMany(static one => one.Success)]);
+            return Transaction.When([.. _transactions.SelectMany(static part => part.Compares)])
+                .Then([.. _transactions.SelectMany(static part => part.Success)]);
         }
     }
 }

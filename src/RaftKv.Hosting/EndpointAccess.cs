@@ -19,10 +19,10 @@ internal static class EndpointAccess
     /// Whether an endpoint with the given metadata marker neither requires authorization nor explicitly allows anonymous access. Always false in
     /// Development. Call it after the application has started.
     /// </summary>
-    public static bool IsLeftOpen(IServiceProvider services, object mark) =>
+    public static bool IsUnprotected(IServiceProvider services, object marker) =>
         services.GetService<IHostEnvironment>()?.IsDevelopment() != true
         && services.GetRequiredService<EndpointDataSource>().Endpoints.Any(
-            endpoint => endpoint.Metadata.Contains(mark) && !AllowsAnonymous(endpoint) && !RequiresAuthorization(endpoint, services));
+            endpoint => endpoint.Metadata.Contains(marker) && !AllowsAnonymous(endpoint) && !RequiresAuthorization(endpoint, services));
 
     private static bool AllowsAnonymous(Endpoint endpoint) => endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null;
 

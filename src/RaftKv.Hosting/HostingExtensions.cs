@@ -75,10 +75,10 @@ public static class HostingExtensions
         bool isAdded = services.Any(service => service.ServiceType == typeof(KeyValueStore) && service.ServiceKey as string == key);
         if (!isAdded)
         {
-            options.Configure<IServiceProvider>((read, provider) => Read(read, provider, key))
+            options.Configure<IServiceProvider>((target, provider) => Read(target, provider, key))
                 .PostConfigure<IServiceProvider>(TestSettings.Apply).ValidateOnStart();
             services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, OptionsValidation>());
-            services.AddKeyedSingleton(key, (provider, _) => new StoreOwner(provider, key).Own(Prepare(provider, name)));
+            services.AddKeyedSingleton(key, (provider, _) => new StoreOwner(provider, key).Register(Prepare(provider, name)));
             services.AddKeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider));
             services.AddSingleton<IHostedService>(provider => new StoreService(
                 builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name),
@@ -107,9 +107,11 @@ public static class HostingExtensions
         RaftKvOptions options = provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name);
         ILoggerFactory? logs = provider.GetService<ILoggerFactory>();
         StoreSetup setup = OptionsValidation.SetupOf(options, provider.GetService<IHostEnvironment>());
-        DirectorySlot? slot = DirectorySlot.Count(options) is > 1 and var count ? DirectorySlot.Take(setup.Make(null).DataDirectory!, count) : null;
+        DirectorySlot? slot = DirectorySlot.Count(options) is > 1 and var count
+            ? DirectorySlot.Reserve(setup.CreateOptions(null).DataDirectory!, count)
+            : null;
         options.DataDirectory ??= slot?.Path;
-        KeyValueStore store = KeyValueStore.Prepare(setup.Make(logs), opensOnDemand: true);
+        KeyValueStore store = KeyValueStore.Prepare(setup.CreateOptions(logs), opensOnDemand: true);
         store.Operations.ServeWork = new WorkOperations(store, provider.GetService<TimeProvider>() ?? TimeProvider.System).ServeAsync;
         if (slot is not null)
             _ = store.Completion.ContinueWith(_ => slot.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);

@@ -16,7 +16,7 @@ internal static class HttpAudit
     /// <summary>The signed-in user, or else the subject of the client's certificate. Null for an anonymous request.</summary>
     public static string? UserOf(HttpContext context)
     {
-        ClaimsIdentity? identity = context.User.Identities.FirstOrDefault(static one => one.IsAuthenticated);
+        ClaimsIdentity? identity = context.User.Identities.FirstOrDefault(static candidate => candidate.IsAuthenticated);
         return context.Items[AuditEntry.UserItem] as string
             ?? identity?.Name ?? identity?.FindFirst(static claim => claim.Type is ClaimTypes.NameIdentifier or "sub")?.Value
             ?? context.Connection.ClientCertificate?.Subject;

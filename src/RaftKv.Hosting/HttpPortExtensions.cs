@@ -32,7 +32,8 @@ public static class HttpPortExtensions
         }
         string name = builder.Key ?? Options.DefaultName;
         services.AddOptions<RaftKvOptions>(name)
-            .Configure<PeerEndpoint>(static (options, endpoint) => options.Connections = new HttpConnections(options, endpoint.BoundAsync))
+            .Configure<PeerEndpoint>(
+                static (options, endpoint) => options.Connections = new HttpConnections(options, endpoint.GetBoundAddressesAsync))
             .Validate(
                 static options => options.InMemory || options.SharedSecret is not null || options.Certificates is not null
                     || !string.IsNullOrEmpty(options.CertificateFile),

@@ -30,7 +30,7 @@ public static class IntegrationExtensions
     public static RaftKvBuilder AddDistributedLocks(this RaftKvBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AddSingleton(provider => new StoreLockProvider(builder.GetAny(provider)));
+        builder.Services.AddSingleton(provider => new StoreLockProvider(builder.GetStoreOrClient(provider)));
         builder.Services.AddSingleton<IDistributedLockProvider>(static provider => provider.GetRequiredService<StoreLockProvider>());
         builder.Services.AddSingleton<IDistributedReaderWriterLockProvider>(static provider => provider.GetRequiredService<StoreLockProvider>());
         builder.Services.AddSingleton<IDistributedSemaphoreProvider>(static provider => provider.GetRequiredService<StoreLockProvider>());
@@ -51,7 +51,8 @@ public static class IntegrationExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         builder.Services.AddOptions().AddSingleton(new ConfidentialPrefix(prefix, builder.Key));
-        builder.Services.AddSingleton<IDistributedCache>(provider => new StoreCache(builder.GetAny(provider), prefix, ClockOf(builder, provider)));
+        builder.Services.AddSingleton<IDistributedCache>(
+            provider => new StoreCache(builder.GetStoreOrClient(provider), prefix, ClockOf(builder, provider)));
         return builder;
     }
 
@@ -72,7 +73,7 @@ public static class IntegrationExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(configuration);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
-        StoreSettings settings = new();
+        StoreConfigurationProvider settings = new();
         configuration.Add(settings);
         SettingsProgress progress = new(builder.Key, prefix);
         builder.Services.AddSingleton(progress);
@@ -81,7 +82,7 @@ public static class IntegrationExtensions
             ILogger logger = provider.GetRequiredService<ILogger<KeyValueStore>>();
             SettingsFilter filter = new(settings, new OptionsProbe(builder.Services, provider), logger);
             CancellationToken started = provider.GetService<IHostApplicationLifetime>()?.ApplicationStarted ?? new CancellationToken(canceled: true);
-            return new SettingsFeed(builder.GetAny(provider), prefix, filter, progress, logger, started);
+            return new SettingsFeed(builder.GetStoreOrClient(provider), prefix, filter, progress, logger, started);
         });
         return builder;
     }
@@ -102,7 +103,7 @@ public static class IntegrationExtensions
         RaftKvBuilder store = new(protection.Services, key);
         protection.Services.AddSingleton(new ConfidentialPrefix(prefix, key));
         protection.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
-            options.XmlRepository = new StoreKeyRing(store.GetAny(provider), prefix, TimeProvider.System));
+            options.XmlRepository = new StoreKeyRing(store.GetStoreOrClient(provider), prefix, TimeProvider.System));
         KeyRingPreload.TurnOff(protection.Services);
         return protection;
     }

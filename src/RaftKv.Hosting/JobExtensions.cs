@@ -72,21 +72,22 @@ public static class JobExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         JobDefinition job = Define(name, definition, options?.Missed ?? MissedRuns.RunOnce, options?.Timeout);
-        string check = builder.Key is null ? $"raftkv-job-{name}" : $"raftkv-{builder.Key}-job-{name}";
+        string checkName = builder.Key is null ? $"raftkv-job-{name}" : $"raftkv-{builder.Key}-job-{name}";
         IServiceCollection services = builder.Services;
-        if (services.Any(service => service.ServiceType == typeof(JobScheduler) && service.ServiceKey as string == check))
+        if (services.Any(service => service.ServiceType == typeof(JobScheduler) && service.ServiceKey as string == checkName))
             throw new ArgumentException($"The application already has a job named '{name}'. Give each job a unique name.", nameof(name));
         services.AddLogging().TryAddScoped<TJob>();
-        services.AddKeyedSingleton(check, (provider, _) => new JobScheduler(
-            builder.GetAny(provider), job, $"{Environment.MachineName}/{Environment.ProcessId}",
+        services.AddKeyedSingleton(checkName, (provider, _) => new JobScheduler(
+            builder.GetStoreOrClient(provider), job, $"{Environment.MachineName}/{Environment.ProcessId}",
             (run, cancel) => RunInScopeAsync<TJob>(provider, run, cancel),
             provider.GetService<TimeProvider>() ?? TimeProvider.System, provider.GetRequiredService<ILogger<IScheduledJob>>()));
-        services.AddSingleton<IHostedService>(provider => new JobService(Get(provider), WorkGate.Of(provider, builder.Key)));
+        services.AddSingleton<IHostedService>(provider => new JobService(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key)));
         services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
-            check, provider => new JobCheck(Get(provider), WorkGate.Of(provider, builder.Key).IsSuspended), HealthStatus.Degraded, ["jobs"])));
+            checkName, provider => new JobCheck(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key).IsSuspended),
+            HealthStatus.Degraded, ["jobs"])));
         return builder;
 
-        JobScheduler Get(IServiceProvider provider) => provider.GetRequiredKeyedService<JobScheduler>(check);
+        JobScheduler GetScheduler(IServiceProvider provider) => provider.GetRequiredKeyedService<JobScheduler>(checkName);
     }
 
     private static JobDefinition Define(string name, ScheduleDefinition definition, MissedRuns missed, TimeSpan? timeout)

@@ -32,12 +32,12 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
 
     /// <summary>How long the leadership lasts after the leader crashes or loses contact with the cluster.</summary>
     /// <value>Default 10 s; 100 ms to one day. If it is too short, a failover or a process pause ends the leadership.</value>
-    protected virtual TimeSpan TimeToLive => Usual.TimeToLive;
+    protected virtual TimeSpan TimeToLive => DefaultOptions.TimeToLive;
 
     // A pause between leaderships. Without it, work that returns immediately would cause elections as fast as the cluster can write.
-    private static readonly TimeSpan TurnMin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan CampaignDelay = TimeSpan.FromSeconds(1);
 
-    private static HoldOptions Usual { get; } = new();
+    private static HoldOptions DefaultOptions { get; } = new();
 
     /// <inheritdoc/>
     /// <remarks>If the host's shutdown timeout has passed, the service gets two more seconds to pass its leadership on.</remarks>
@@ -60,8 +60,8 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     protected sealed override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         BackgroundTrace.Suppress();
-        WorkGate gate = WorkGate.Of(Store);
-        if (!gate.Admits($"The leader service {GetType().Name}"))
+        BackgroundWorkGate gate = BackgroundWorkGate.Of(Store);
+        if (!gate.Allows($"The leader service {GetType().Name}"))
             return;
         byte[] instance = System.Text.Encoding.UTF8.GetBytes($"{Environment.MachineName}/{Environment.ProcessId}");
         VersionedElection election = new(Store, ElectionName, instance, new HoldOptions { TimeToLive = TimeToLive });
@@ -69,40 +69,40 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
         {
             try
             {
-                await foreach (Leadership turn in election.LeadAsync(stoppingToken).ConfigureAwait(false))
+                await foreach (Leadership leadership in election.LeadAsync(stoppingToken).ConfigureAwait(false))
                 {
                     // Pass the leadership on. One that began before the shutdown continues, because draining requests may depend on it.
                     if (gate.Stopping.IsCancellationRequested)
                         return;
-                    await TakeTurnAsync(turn).ConfigureAwait(false);
+                    await RunLeadershipAsync(leadership).ConfigureAwait(false);
                 }
             }
-            catch (Exception failed) when (ObjectFaults.Find(failed) is { } persists)
+            catch (Exception failure) when (ObjectFaults.Find(failure) is { } faultPersists)
             {
                 // Do not stop the host, because the cluster would lose this member's vote. A replica whose object is running takes over the work.
-                HostingLog.TurnEnded(gate.Logger, GetType().Name, failed.Message);
+                HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
                 do
-                    await Task.Delay(TurnMin, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                while (persists() && !stoppingToken.IsCancellationRequested);
+                    await Task.Delay(CampaignDelay, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                while (faultPersists() && !stoppingToken.IsCancellationRequested);
             }
-            catch (Exception failed) when (TransientFailures.IsPassing(Store, failed))
+            catch (Exception failure) when (TransientFailures.IsTransient(Store, failure))
             {
-                HostingLog.TurnEnded(gate.Logger, GetType().Name, failed.Message);
-                await Task.Delay(TurnMin, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
+                await Task.Delay(CampaignDelay, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
 
-    private async Task TakeTurnAsync(Leadership turn)
+    private async Task RunLeadershipAsync(Leadership leadership)
     {
         // The application's code may start traces.
         Activity.Current = null;
         try
         {
-            await LeadAsync(turn, turn.Lost).ConfigureAwait(false);
-            await Task.Delay(TurnMin, TimeProvider.System, turn.Lost).ConfigureAwait(false);
+            await LeadAsync(leadership, leadership.Lost).ConfigureAwait(false);
+            await Task.Delay(CampaignDelay, TimeProvider.System, leadership.Lost).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (turn.Lost.IsCancellationRequested)
+        catch (OperationCanceledException) when (leadership.Lost.IsCancellationRequested)
         {
             // The leadership has ended. The caller campaigns again.
         }

@@ -30,24 +30,26 @@ public static class QueueExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
         ArgumentNullException.ThrowIfNull(type);
-        QueueHandlerOptions chosen = options ?? new QueueHandlerOptions();
-        if (chosen.FindProblem() is { } problem)
+        QueueHandlerOptions handlerOptions = options ?? new QueueHandlerOptions();
+        if (handlerOptions.FindProblem() is { } problem)
             throw new ArgumentException($"The handler of the queue '{name}' has an invalid option. {problem}", nameof(options));
         Registration key = new(builder.Key, name, IsHandler: true);
         if (!TryRegister(builder, key))
             throw new ArgumentException($"The queue '{name}' already has a handler. For more parallelism, raise ConcurrencyMax.", nameof(name));
         builder.Services.TryAddScoped<THandler>();
-        builder.Services.AddKeyedSingleton(key, (provider, _) => new HandlerSupervisor(name, chosen.Timeout, ClockOf(provider), LoggerOf(provider)));
+        builder.Services.AddKeyedSingleton(
+            key, (provider, _) => new HandlerSupervisor(name, handlerOptions.Timeout, ClockOf(provider), LoggerOf(provider)));
         builder.Services.AddSingleton<IHostedService>(provider =>
         {
             QueueWorker<T> worker = new(
-                builder.GetAny(provider), name, type, chosen, (delivery, cancel) => HandleInScopeAsync<T, THandler>(provider, delivery, cancel),
+                builder.GetStoreOrClient(provider), name, type, handlerOptions, (delivery, cancel) =>
+                    HandleInScopeAsync<T, THandler>(provider, delivery, cancel),
                 LoggerOf(provider))
             {
                 Replica = $"{Environment.MachineName}/{Environment.ProcessId}",
                 Supervisor = provider.GetRequiredKeyedService<HandlerSupervisor>(key),
             };
-            return new QueueService(name, WorkGate.Of(provider, builder.Key), worker.RunAsync);
+            return new QueueService(name, BackgroundWorkGate.Of(provider, builder.Key), worker.RunAsync);
         });
         builder.Services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
             builder.Key is null ? $"raftkv-queue-{name}" : $"raftkv-{builder.Key}-queue-{name}",
@@ -70,7 +72,7 @@ public static class QueueExtensions
         if (TryRegister(builder, key))
         {
             builder.Services.AddLogging().AddKeyedSingleton(
-                key, (provider, _) => new QueueMetrics(builder.GetAny(provider), builder.Key, name, ClockOf(provider), LoggerOf(provider)));
+                key, (provider, _) => new QueueMetrics(builder.GetStoreOrClient(provider), builder.Key, name, ClockOf(provider), LoggerOf(provider)));
             builder.Services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<QueueMetrics>(key));
         }
         return builder;

@@ -29,7 +29,7 @@ public sealed class QueueHandlerOptions
     /// <value>Default null, for no limit; otherwise 1 ms to 30 days. Without a limit, an attempt is reported as overdue after 15 minutes.</value>
     public TimeSpan? Timeout { get; init; }
 
-    internal TakeOptions ForTaking() =>
+    internal TakeOptions ToTakeOptions() =>
         new() { AttemptsMax = AttemptsMax, TimeToLive = TimeToLive, WaitTimeout = System.Threading.Timeout.InfiniteTimeSpan };
 
     internal TimeSpan DelayAfter(int attempt) => Backoff.Delay(RetryDelay, RetryDelayMax, attempt);

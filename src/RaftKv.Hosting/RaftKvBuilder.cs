@@ -26,5 +26,5 @@ public sealed class RaftKvBuilder
     public KeyValueStore GetStore(IServiceProvider provider) => provider.GetRequiredKeyedService<KeyValueStore>(Key);
 
     /// <summary>Resolves the <see cref="IKeyValueStore"/>, which may be an embedded store, a client or a decorator.</summary>
-    internal IKeyValueStore GetAny(IServiceProvider provider) => provider.GetRequiredKeyedService<IKeyValueStore>(Key);
+    internal IKeyValueStore GetStoreOrClient(IServiceProvider provider) => provider.GetRequiredKeyedService<IKeyValueStore>(Key);
 }

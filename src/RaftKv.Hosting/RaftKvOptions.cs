@@ -248,5 +248,5 @@ public sealed class RaftKvOptions
     internal string Section { get; set; } = "RaftKv";
 
     /// <summary>One error message for each configuration value that could not be read.</summary>
-    internal List<string> Unreadable { get; } = [];
+    internal List<string> ParseErrors { get; } = [];
 }

@@ -110,7 +110,7 @@ public sealed class ClusterMembers
             IsActive = isSelfLeading ? true : peer?.Active,
             Match = match,
             Formats = member == status.Self ? status.Formats : peer?.Formats,
-            Lag = match is { } held ? Math.Max(0, status.Last.Index.Value - held.Value) : null,
+            Lag = match is { } matchIndex ? Math.Max(0, status.Last.Index.Value - matchIndex.Value) : null,
         };
     }
 }

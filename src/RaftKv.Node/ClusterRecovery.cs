@@ -42,8 +42,8 @@ public static class ClusterRecovery
         string dataDirectory, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
-        return Opening.Guard(() => ForceNewCluster(
-            OsDirectory.OpenExisting(dataDirectory) ?? throw NoMember(dataDirectory), owns: true, null, newClusterId, machineApplied));
+        return StorageGuard.Run(() => ForceNewCluster(
+            OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectory(dataDirectory), owns: true, null, newClusterId, machineApplied));
     }
 
     /// <summary>Forces a new cluster in a directory object. The caller still owns the object.</summary>
@@ -52,7 +52,7 @@ public static class ClusterRecovery
         IStorageDirectory storage, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null)
     {
         ArgumentNullException.ThrowIfNull(storage);
-        return Opening.Guard(() => ForceNewCluster(storage, owns: false, null, newClusterId, machineApplied));
+        return StorageGuard.Run(() => ForceNewCluster(storage, owns: false, null, newClusterId, machineApplied));
     }
 
     /// <summary>Forces a new cluster in the data directory and log that the options specify.</summary>
@@ -64,10 +64,10 @@ public static class ClusterRecovery
         RaftNodeOptions options, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
     {
         ArgumentNullException.ThrowIfNull(options);
-        if (OptionsCheck.Directories(options).FirstOrDefault() is { } mistake)
-            throw Wrong(mistake);
-        return Opening.Guard(() => ForceNewCluster(
-            options.Storage ?? OsDirectory.OpenExisting(options.DataDirectory!) ?? throw NoMember(options.DataDirectory!),
+        if (OptionsCheck.DirectoryOptionErrors(options).FirstOrDefault() is { } error)
+            throw InvalidOptions(error);
+        return StorageGuard.Run(() => ForceNewCluster(
+            options.Storage ?? OsDirectory.OpenExisting(options.DataDirectory!) ?? throw NotMemberDirectory(options.DataDirectory!),
             owns: options.Storage is null, options, newClusterId, machineApplied));
     }
 
@@ -82,13 +82,13 @@ public static class ClusterRecovery
     public static string? FindLogDirectory(string dataDirectory, string? logDirectory)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
-        return Opening.Guard(() =>
+        return StorageGuard.Run(() =>
         {
-            using IStorageDirectory root = OsDirectory.OpenExisting(dataDirectory) ?? throw NoMember(dataDirectory);
+            using IStorageDirectory root = OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectory(dataDirectory);
             NodeIdentity? identity = IdentityFile.Read(root);
             if (identity?.Log?.StoreIdentity is not null)
                 return null;
-            string? path = identity?.Log is null ? null : logDirectory ?? LogDirectory.Recorded(root, identity);
+            string? path = identity?.Log is null ? null : logDirectory ?? LogDirectory.RecordedPath(root, identity);
             using LogDirectory found = LogDirectory.Open(root, identity, path);
             return found.Files.Path;
         });
@@ -135,19 +135,19 @@ public static class ClusterRecovery
         OptionsCheck.Require(options);
         ArgumentNullException.ThrowIfNull(groups);
         if (groups.Count == 0)
-            throw Wrong("At least one group is required to bootstrap a cluster from existing state.");
-        if (groups.CountBy(group => group.Group).FirstOrDefault(count => count.Value > 1) is { Value: > 1 } twice)
-            throw Wrong($"Group {twice.Key} is listed {twice.Value} times.");
+            throw InvalidOptions("At least one group is required to bootstrap a cluster from existing state.");
+        if (groups.CountBy(group => group.Group).FirstOrDefault(count => count.Value > 1) is { Value: > 1 } duplicate)
+            throw InvalidOptions($"Group {duplicate.Key} is listed {duplicate.Value} times.");
 
         // Ignore Peers: with discovery, the state is restored on one replica only, and the other replicas join it.
         options = options.WithoutPeers();
-        if (options.FoundsNothing)
-            throw Wrong("A member that joins a cluster gets its state from that cluster, and cannot bootstrap a new cluster.");
-        Opening.Guard(() =>
+        if (options.WaitsToJoin)
+            throw InvalidOptions("A member that joins a cluster gets its state from that cluster, and cannot bootstrap a new cluster.");
+        StorageGuard.Run(() =>
         {
             IStorageDirectory root = options.Storage ?? OsDirectory.Open(options.DataDirectory!);
-            using DataDirectory directory = DataDirectory.Take(root, owns: options.Storage is null);
-            SeededDirectory.Make(directory, options, groups);
+            using DataDirectory directory = DataDirectory.Acquire(root, owns: options.Storage is null);
+            SeededDirectory.Create(directory, options, groups);
             return directory;
         });
     }
@@ -159,36 +159,37 @@ public static class ClusterRecovery
         string newClusterId,
         Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
     {
-        using DataDirectory directory = DataDirectory.Take(root, owns);
+        using DataDirectory directory = DataDirectory.Acquire(root, owns);
         if (!OptionsCheck.IsClusterId(newClusterId))
-            throw Wrong("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
-        NodeIdentity announced = IdentityFile.ReadNext(root) ?? IdentityFile.Read(root) ?? throw NoMember(root.Path);
-        directory.FindLog(options ?? new RaftNodeOptions { LogDirectory = LogDirectory.Recorded(root, announced) });
+            throw InvalidOptions("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
+        NodeIdentity announced = IdentityFile.ReadNext(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectory(root.Path);
+        directory.FindLog(options ?? new RaftNodeOptions { LogDirectory = LogDirectory.RecordedPath(root, announced) });
         if (IdentityFile.ReadNext(root) is not null && announced.ClusterId == newClusterId)
         {
-            string old = IdentityFile.Read(root)?.ClusterId ?? newClusterId;
+            string oldClusterId = IdentityFile.Read(root)?.ClusterId ?? newClusterId;
             ForcedNewCluster.Finish(directory);
-            return Report(old, announced, []);
+            return Report(oldClusterId, announced, []);
         }
         ForcedNewCluster.Finish(directory);
-        NodeIdentity present = IdentityFile.Read(root)!;
-        if (present.ClusterId == newClusterId)
-            throw Wrong($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
-        using WriteAheadLog log = directory.OpenPresentLog();
-        List<ForcedNewCluster.Finding> groups = [.. ForcedNewCluster.Look(log, present.NodeId, Asking(directory, machineApplied))];
+        NodeIdentity current = IdentityFile.Read(root)!;
+        if (current.ClusterId == newClusterId)
+            throw InvalidOptions($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
+        using WriteAheadLog log = directory.OpenCurrentLog();
+        List<ForcedNewCluster.GroupInspection> groups =
+            [.. ForcedNewCluster.InspectGroups(log, current.NodeId, CreateAppliedReader(directory, machineApplied))];
         if (groups.TrueForAll(found => found.Obstacle is not null))
         {
             string reason = groups.Count == 0 ? "has never run" : groups[0].Obstacle!;
             throw new RaftKvException(
-                $"Member {present.NodeId} in {root.Path} cannot continue alone: it {reason}.", WriteOutcome.NotApplied)
+                $"Member {current.NodeId} in {root.Path} cannot continue alone: it {reason}.", WriteOutcome.NotApplied)
             { Error = RaftKvError.WrongDirectory };
         }
-        NodeIdentity next = present with { ClusterId = newClusterId };
+        NodeIdentity next = current with { ClusterId = newClusterId };
         ForcedNewCluster.Begin(root, log, next, groups);
-        return Report(present.ClusterId, next, groups);
+        return Report(current.ClusterId, next, groups);
     }
 
-    private static Func<GroupId, LogPosition>? Asking(
+    private static Func<GroupId, LogPosition>? CreateAppliedReader(
         DataDirectory directory, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied) => machineApplied is null
         ? null
         : group =>
@@ -197,9 +198,9 @@ public static class ClusterRecovery
             return machineApplied(group, files);
         };
 
-    private static ForcedCluster Report(string old, NodeIdentity next, IReadOnlyList<ForcedNewCluster.Finding> groups) => new()
+    private static ForcedCluster Report(string oldClusterId, NodeIdentity next, IReadOnlyList<ForcedNewCluster.GroupInspection> groups) => new()
     {
-        OldClusterId = old,
+        OldClusterId = oldClusterId,
         NewClusterId = next.ClusterId,
         NodeId = next.NodeId,
         Groups = [.. groups.Where(found => found.Obstacle is null)
@@ -207,9 +208,9 @@ public static class ClusterRecovery
         GroupsLeft = [.. groups.Where(found => found.Obstacle is not null).Select(found => found.Group)],
     };
 
-    private static RaftKvException NoMember(string path) =>
+    private static RaftKvException NotMemberDirectory(string path) =>
         new($"The directory {path} is not a member's data directory.", WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 
-    private static RaftKvException Wrong(string message) =>
+    private static RaftKvException InvalidOptions(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
 }

@@ -35,12 +35,12 @@ public static class MemberLookup
             Certificates = certificates,
             Seed = 0,
         };
-        MembershipRequest question = new(new GroupId(0), MembershipChange.Lookup(address));
-        MembershipClient asker = new(new Connector(options, static () => ""));
-        MembershipReply reply = await OwnThread
-            .RunAsync("RaftKv lookup", () => asker.Ask(NodeId.None, through, question, cancellationToken)).InPlace();
-        if (reply.Answer is { } answer)
-            return answer.Verdict == MembershipVerdict.Done ? answer.Leader : null;
+        MembershipRequest request = new(new GroupId(0), MembershipChange.Lookup(address));
+        MembershipClient client = new(new Connector(options, static () => ""));
+        MembershipCallResult reply = await DedicatedThread
+            .RunAsync("RaftKv lookup", () => client.Send(NodeId.None, through, request, cancellationToken)).InPlace();
+        if (reply.Response is { } response)
+            return response.Verdict == MembershipVerdict.Done ? response.Leader : null;
         throw new RaftKvException($"The lookup at {through} failed: {reply.Reason}.", WriteOutcome.NotApplied)
         {
             Error = reply.Code == RefusalCode.WrongCluster ? RaftKvError.InvalidOptions : RaftKvError.Timeout,

@@ -78,10 +78,10 @@ public sealed class NodeHost : IAsyncDisposable
     public static async Task<NodeHost> OpenAsync(RaftNodeOptions options, CancellationToken cancellationToken = default)
     {
         OptionsCheck.Require(options);
-        if (options.FindsPeers)
-            throw Wrong("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
+        if (options.UsesDiscovery)
+            throw InvalidOptions("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
         cancellationToken.ThrowIfCancellationRequested();
-        HostParts parts = await OwnThread.RunAsync("RaftKv opening", () => Opening.Guard(() => HostParts.Open(options))).InPlace();
+        HostParts parts = await DedicatedThread.RunAsync("RaftKv opening", () => StorageGuard.Run(() => HostParts.Open(options))).InPlace();
         parts.ShareLog();
         parts.Start();
         NodeHost host = new(options, parts);
@@ -108,7 +108,7 @@ public sealed class NodeHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(machine);
         return OpenGroupAsync(
-            group, members, machine is InMemoryStateMachine ? _parts.Machine(group, _ => machine) : _ => machine, cancellationToken);
+            group, members, machine is InMemoryStateMachine ? _parts.MachineFactory(group, _ => machine) : _ => machine, cancellationToken);
     }
 
     /// <summary>Starts a group with a state machine that keeps its files in the host's directory.</summary>
@@ -129,7 +129,7 @@ public sealed class NodeHost : IAsyncDisposable
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(openMachine);
-        return OpenGroupAsync(group, members, _parts.Machine(group, openMachine), cancellationToken);
+        return OpenGroupAsync(group, members, _parts.MachineFactory(group, openMachine), cancellationToken);
     }
 
     /// <summary>
@@ -141,11 +141,11 @@ public sealed class NodeHost : IAsyncDisposable
     /// <exception cref="RaftKvException">The group is running, or the deletion failed. Repeating the call completes it.</exception>
     public async Task ForgetGroupAsync(GroupId group, CancellationToken cancellationToken = default)
     {
-        InitialConfiguration.RequireNumber(group);
+        InitialConfiguration.RequireValidGroupId(group);
         Reserve(group, "is running on this host; stop it before you call ForgetGroupAsync");
-        bool Forget() => Opening.Guard(() =>
+        bool Forget() => StorageGuard.Run(() =>
         {
-            _parts.Forget(group);
+            _parts.DeleteGroup(group);
             return true;
         });
         try
@@ -170,14 +170,15 @@ public sealed class NodeHost : IAsyncDisposable
     private async Task<RaftNode> OpenGroupAsync(
         GroupId group, IReadOnlyCollection<NodeId> members, Func<EntryStore, IStateMachine> openMachine, CancellationToken cancellationToken)
     {
-        NodeId[] founding = InitialConfiguration.Members(group, members, _options);
+        NodeId[] initialMembers = InitialConfiguration.Members(group, members, _options);
         Reserve(group, "is already running on this host");
-        GroupParts Open() => Opening.Guard(() => new GroupParts(group, founding, _options, _parts, openMachine, ownsHost: false)).RequireFormat();
+        GroupParts Open() =>
+            StorageGuard.Run(() => new GroupParts(group, initialMembers, _options, _parts, openMachine, ownsHost: false)).RequireFormat();
         try
         {
             GroupParts parts = await TrackAsync(Open, cancellationToken).InPlace();
             RaftNode node = new(_options, parts);
-            Enter(group, node);
+            Register(group, node);
             parts.Start();
             return node;
         }
@@ -195,29 +196,29 @@ public sealed class NodeHost : IAsyncDisposable
         {
             RequireOpen();
             if (_groups.TryGetValue(group, out RaftNode? node) && node?.Stopped.IsCompleted != true)
-                throw Wrong($"Group {group} {refusal}.");
+                throw InvalidOptions($"Group {group} {refusal}.");
             if (node is { IsWritten: false })
-                throw Unwritten(group);
+                throw PendingWritesError(group);
             _groups[group] = null;
         }
     }
 
     // Starts an operation that uses the directory, and tracks it so that closing waits for it.
-    private Task<T> TrackAsync<T>(Func<T> act, CancellationToken cancellationToken)
+    private Task<T> TrackAsync<T>(Func<T> action, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         lock (_lock)
         {
             RequireOpen();
             _inFlight.RemoveWhere(static task => task.IsCompleted);
-            Task<T> task = OwnThread.RunAsync("RaftKv opening", act);
+            Task<T> task = DedicatedThread.RunAsync("RaftKv opening", action);
             _inFlight.Add(task);
             return task;
         }
     }
 
     // Registers a group, unless the host was closed while the group was opening. Nothing would stop the group in that case.
-    private void Enter(GroupId group, RaftNode node)
+    private void Register(GroupId group, RaftNode node)
     {
         lock (_lock)
         {
@@ -262,11 +263,11 @@ public sealed class NodeHost : IAsyncDisposable
 
     // The error for a stopped group whose writes still wait for disk space. A queued vote or acknowledgement is sent once there is space. A new run
     // of the group would not know of it, and could contradict it.
-    private static RaftKvException Unwritten(GroupId group) => new(
+    private static RaftKvException PendingWritesError(GroupId group) => new(
         $"The disk still has no space for the writes that group {group} had pending when it stopped. Free some space and try again.",
         WriteOutcome.NotApplied)
     { Error = RaftKvError.NoSpace };
 
-    private static RaftKvException Wrong(string message) =>
+    private static RaftKvException InvalidOptions(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
 }

@@ -32,7 +32,7 @@ public sealed class OperatorAccess
     /// </exception>
     public IOperatorConnection Connect(EndPoint address, TimeSpan patience, CancellationToken cancellationToken = default)
     {
-        string place = MemberEndPoint.Format(address);
+        string addressText = MemberEndPoint.Format(address);
         if (!OptionsCheck.IsClusterId(ClusterId))
             throw Failure(RaftKvError.InvalidOptions, $"'{ClusterId}' is not a valid cluster name.");
         (OperatorConnection? connection, Refusal? refusal) = Attempt(address, patience, isSecured: true, cancellationToken);
@@ -47,10 +47,10 @@ public sealed class OperatorAccess
             connection?.Dispose();
             refusal = plain is { IsRemote: true, Code: not RefusalCode.TlsRequired } ? plain : refusal;
         }
-        throw Explain(place, refusal, lacksTls);
+        throw Explain(addressText, refusal, lacksTls);
     }
 
-    private (OperatorConnection? Connection, Refusal? Refusal) Attempt(EndPoint address, TimeSpan patience, bool isSecured, CancellationToken token)
+    private (OperatorConnection? Connection, Refusal? Refusal) Attempt(EndPoint address, TimeSpan timeout, bool isSecured, CancellationToken token)
     {
         // The transport's options require a listener, although an operator accepts no connections.
         using Socket unused = new(SocketType.Stream, ProtocolType.Tcp);
@@ -69,11 +69,11 @@ public sealed class OperatorAccess
             EncryptsBySecret = isSecured && SharedSecret is not null,
             Seed = 0,
         };
-        (Connection? connection, Refusal? refusal) = new Connector(options, static () => "")
+        (PeerConnection? connection, Refusal? refusal) = new Connector(options, static () => "")
             .TryConnect(NodeId.None, address, ConnectionPurpose.Operator, token);
         if (connection is null)
             return (null, refusal);
-        OperatorConnection opened = new(connection, MemberEndPoint.Format(address), options.Clock, patience, token);
+        OperatorConnection opened = new(connection, MemberEndPoint.Format(address), options.Clock, timeout, token);
         try
         {
             opened.Receive();
@@ -87,13 +87,14 @@ public sealed class OperatorAccess
         }
     }
 
-    private RaftKvException Explain(string place, Refusal refusal, bool lacksTls)
+    private RaftKvException Explain(string addressText, Refusal refusal, bool lacksTls)
     {
         // Older releases cannot read the handshake of an operator, and do not use TLS if they have a secret.
         if (refusal.IsRemote && (refusal.Code == RefusalCode.Malformed || (lacksTls && refusal.Code == RefusalCode.SecretMissing)))
         {
             return Failure(
-                RaftKvError.FormatNotSpoken, $"The member at {place} runs an older release, which does not accept operator connections. Upgrade it.");
+                RaftKvError.FormatNotSpoken,
+                $"The member at {addressText} runs an older release, which does not accept operator connections. Upgrade it.");
         }
         string reason = refusal.Reason.TrimEnd('.');
         string? advice = refusal.Code switch
@@ -107,12 +108,12 @@ public sealed class OperatorAccess
             // This may also be another cluster, because a refusal in that cluster's frame format cannot be read.
             RefusalCode.SecretMissing => $"does not belong to cluster {ClusterId}, or is secured by another secret or certificate",
             _ when refusal.IsRemote => $"refused the connection: {reason}",
-            _ when lacksTls && Connections is null => $"does not speak the members' protocol: {reason}. For an HTTP port, use http://{place}",
+            _ when lacksTls && Connections is null => $"does not speak the members' protocol: {reason}. For an HTTP port, use http://{addressText}",
             _ => null,
         };
         return advice is null
-            ? Failure(RaftKvError.Timeout, $"The member at {place} cannot be reached: {reason}.")
-            : Failure(RaftKvError.AccessDenied, $"The member at {place} {advice}.");
+            ? Failure(RaftKvError.Timeout, $"The member at {addressText} cannot be reached: {reason}.")
+            : Failure(RaftKvError.AccessDenied, $"The member at {addressText} {advice}.");
     }
 
     private static RaftKvException Failure(RaftKvError error, string message) => new(message, WriteOutcome.NotApplied) { Error = error };

@@ -19,36 +19,36 @@ internal static class OptionsCheck
     public static void Require(RaftNodeOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        IReadOnlyList<string> mistakes = Find(options);
-        if (mistakes.Count > 0)
+        IReadOnlyList<string> errors = FindErrors(options);
+        if (errors.Count > 0)
         {
-            throw new RaftKvException(string.Join(' ', mistakes), WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+            throw new RaftKvException(string.Join(' ', errors), WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         }
     }
 
     /// <summary>One sentence for each mistake.</summary>
-    public static IReadOnlyList<string> Find(RaftNodeOptions options) =>
-        [.. options.ConfigurationMistakes, .. Identity(options), .. Places(options), .. Destinations(options), .. Peers(options),
-            .. SettingTable<RaftNodeOptions>.Mistakes(options), .. Times(options), .. Bounds(options)];
+    public static IReadOnlyList<string> FindErrors(RaftNodeOptions options) =>
+        [.. options.ConfigurationErrors, .. IdentityErrors(options), .. LocationErrors(options), .. AddressErrors(options), .. PeerErrors(options),
+            .. SettingTable<RaftNodeOptions>.FindErrors(options), .. TimingErrors(options), .. LimitErrors(options)];
 
     /// <summary>Whether a text is a valid cluster name.</summary>
     public static bool IsClusterId(string? text) =>
         !string.IsNullOrEmpty(text) && text.Length <= ClusterIdLengthMax && text.All(c => c is > ' ' and <= '~');
 
     /// <summary>Returns one sentence for each mistake in the locations of the data and the log.</summary>
-    public static IEnumerable<string> Directories(RaftNodeOptions options)
+    public static IEnumerable<string> DirectoryOptionErrors(RaftNodeOptions options)
     {
         if (string.IsNullOrWhiteSpace(options.DataDirectory) == (options.Storage is null))
             yield return "Set exactly one of DataDirectory and Storage.";
-        else if (options.LogDirectory is { } log && !IsPlaceForLog(log, options.DataDirectory))
+        else if (options.LogDirectory is { } log && !IsValidLogDirectory(log, options.DataDirectory))
             yield return "LogDirectory must be a directory that is separate from DataDirectory, or be left out.";
-        if (PathText.MistakeUnlessPresent(nameof(options.DataDirectory), options.DataDirectory) is { } data)
+        if (PathText.FindErrorUnlessExists(nameof(options.DataDirectory), options.DataDirectory) is { } data)
             yield return data;
-        if (PathText.MistakeUnlessPresent(nameof(options.LogDirectory), options.LogDirectory) is { } logs)
+        if (PathText.FindErrorUnlessExists(nameof(options.LogDirectory), options.LogDirectory) is { } logs)
             yield return logs;
     }
 
-    private static bool IsPlaceForLog(string log, string? data)
+    private static bool IsValidLogDirectory(string log, string? data)
     {
         if (string.IsNullOrWhiteSpace(log) || log.Contains('\0', StringComparison.Ordinal))
             return false;
@@ -56,7 +56,7 @@ internal static class OptionsCheck
             || Path.GetRelativePath(data, log).Split(Path.DirectorySeparatorChar)[0] is not ("." or DirectoryEntries.Store or "groups");
     }
 
-    private static IEnumerable<string> Identity(RaftNodeOptions options)
+    private static IEnumerable<string> IdentityErrors(RaftNodeOptions options)
     {
         if (options.NodeId.Value < 1)
             yield return $"NodeId is {options.NodeId}, but a member ID must be 1 or more.";
@@ -64,10 +64,11 @@ internal static class OptionsCheck
             yield return $"ClusterId must be 1 to {ClusterIdLengthMax} printable ASCII characters without spaces.";
         if (options.Members.Count > 0 && !options.Members.ContainsKey(options.NodeId))
             yield return $"Members does not contain this node's own ID, {options.NodeId}.";
-        if (options.Members.Count > 0 && options.FoundsNothing && !options.FindsPeers)
+        if (options.Members.Count > 0 && options.WaitsToJoin && !options.UsesDiscovery)
         {
-            string joins = options.JoinThrough is null ? nameof(options.JoinsExisting) : nameof(options.JoinThrough);
-            yield return $"Members and {joins} are both set. Set only one: Members bootstraps a new cluster, and {joins} joins an existing cluster.";
+            string joinOption = options.JoinThrough is null ? nameof(options.JoinsExisting) : nameof(options.JoinThrough);
+            yield return $"Members and {joinOption} are both set. "
+                + $"Set only one: Members bootstraps a new cluster, and {joinOption} joins an existing cluster.";
         }
         foreach ((NodeId id, EndPoint address) in options.Members.OrderBy(pair => pair.Key.Value))
         {
@@ -83,15 +84,15 @@ internal static class OptionsCheck
         }
     }
 
-    private static IEnumerable<string> Places(RaftNodeOptions options)
+    private static IEnumerable<string> LocationErrors(RaftNodeOptions options)
     {
-        foreach (string mistake in Directories(options))
-            yield return mistake;
+        foreach (string error in DirectoryOptionErrors(options))
+            yield return error;
         if (options.Listen is not null && options.ListenSocket is not null)
             yield return "Set at most one of Listen and ListenSocket.";
-        bool hasOtherWay = options.Listen is not null || options.ListenSocket is not null || options.OpenTransport is not null;
-        bool isReached = hasOtherWay || options.Connections is not null;
-        if (options.Connections is not null && (hasOtherWay || options.AlternativeAddresses is not null))
+        bool hasTransport = options.Listen is not null || options.ListenSocket is not null || options.OpenTransport is not null;
+        bool isReachable = hasTransport || options.Connections is not null;
+        if (options.Connections is not null && (hasTransport || options.AlternativeAddresses is not null))
             yield return "Connections replaces TCP: leave Listen, ListenSocket, AlternativeAddresses and OpenTransport out.";
         if (options.Connections is not null && options.JoinThrough is not null && options.Address is null)
             yield return "A node that joins a cluster over Connections needs Address, so that the members can reach it.";
@@ -99,18 +100,18 @@ internal static class OptionsCheck
             yield return "OpenTransport cannot be combined with Listen or ListenSocket, because a custom transport opens its own sockets.";
         if (options.OpenTransport is not null && options.JoinThrough is not null)
             yield return "JoinThrough needs TCP: with OpenTransport set JoinsExisting, and add the member at the leader.";
-        if (options.FoundsNothing && !isReached && !options.FindsPeers)
+        if (options.WaitsToJoin && !isReachable && !options.UsesDiscovery)
             yield return "A node that joins a cluster needs Listen or ListenSocket, so that the members can reach it.";
         if (options.JoinThrough is { } through && !MemberEndPoint.IsValid(through))
             yield return "JoinThrough must be an IPEndPoint or a DnsEndPoint.";
-        if (options.Address is { } own && !MemberEndPoint.IsValid(own))
+        if (options.Address is { } address && !MemberEndPoint.IsValid(address))
             yield return "Address must be an IPEndPoint or a DnsEndPoint.";
-        if (options.JoinThrough is not null && options.Address is null && (options.Listen ?? ListensAt(options)) is { } listens
-            && (listens.Address.Equals(IPAddress.Any) || listens.Address.Equals(IPAddress.IPv6Any)))
+        if (options.JoinThrough is not null && options.Address is null && (options.Listen ?? SocketEndPoint(options)) is { } listenAddress
+            && (listenAddress.Address.Equals(IPAddress.Any) || listenAddress.Address.Equals(IPAddress.IPv6Any)))
         {
-            yield return $"A node that listens on {listens} and joins a cluster needs Address, so that the members can reach it.";
+            yield return $"A node that listens on {listenAddress} and joins a cluster needs Address, so that the members can reach it.";
         }
-        if (options.Members.Count > 1 && !isReached)
+        if (options.Members.Count > 1 && !isReachable)
             yield return "A node with other members needs Listen or ListenSocket, so that they can reach it.";
         if (options.SharedSecret is { Length: < SecretLengthMin })
             yield return $"SharedSecret must have {SecretLengthMin} characters or more, or be left out.";
@@ -123,30 +124,30 @@ internal static class OptionsCheck
     }
 
     // Rejects member addresses such as 0.0.0.0, which is only for listening. A member that dials it reaches its own machine.
-    private static IEnumerable<string> Destinations(RaftNodeOptions options)
+    private static IEnumerable<string> AddressErrors(RaftNodeOptions options)
     {
-        const string Wanted = "an address that other machines can connect to, such as 10.0.0.1:7001. To bind all interfaces, set Listen";
+        const string Expected = "an address that other machines can connect to, such as 10.0.0.1:7001. To bind all interfaces, set Listen";
         if (options.Connections is not null || options.OpenTransport is not null)
             yield break;
         if (options.Address is IPEndPoint or DnsEndPoint && !AddressText.IsDestination(options.Address))
-            yield return $"Address is {MemberEndPoint.Text(options.Address)}, but must be {Wanted}.";
+            yield return $"Address is {MemberEndPoint.Text(options.Address)}, but must be {Expected}.";
         if (options.JoinThrough is IPEndPoint or DnsEndPoint && !AddressText.IsDestination(options.JoinThrough))
             yield return $"JoinThrough is {MemberEndPoint.Text(options.JoinThrough)}, but must be the address and port of a running member.";
         EndPoint[] members = [.. options.Members.Values.Where(static address => address is IPEndPoint or DnsEndPoint)];
         if (Array.Find(members, static address => !AddressText.IsDestination(address)) is { } wildcard
             && !new Discovery.PeerList([.. members.Where(AddressText.IsDestination)]).IsLoopback)
         {
-            yield return $"Members contains {MemberEndPoint.Text(wildcard)}, but each entry must be {Wanted}.";
+            yield return $"Members contains {MemberEndPoint.Text(wildcard)}, but each entry must be {Expected}.";
         }
     }
 
-    private static IEnumerable<string> Peers(RaftNodeOptions options)
+    private static IEnumerable<string> PeerErrors(RaftNodeOptions options)
     {
         if (options.Voters is < 1 or > VotersMax || options.Voters % 2 == 0)
             yield return $"Voters is {options.Voters}, but must be an odd number from 1 to {VotersMax}.";
         if (options.Zone is not null && !IsClusterId(options.Zone))
             yield return $"Zone must be 1 to {ClusterIdLengthMax} printable ASCII characters without spaces, or be left out.";
-        if (!options.FindsPeers)
+        if (!options.UsesDiscovery)
         {
             if (!options.MayFound)
                 yield return "MayFound can be turned off only with Peers. Without Peers, set JoinsExisting or JoinThrough instead.";
@@ -154,7 +155,7 @@ internal static class OptionsCheck
         }
 
         string name = options.Peers is null ? nameof(options.PeerSource) : nameof(options.Peers);
-        (bool IsSet, string Name)[] others =
+        (bool IsSet, string Name)[] conflicts =
         [
             (options.Peers is not null && options.PeerSource is not null, nameof(options.PeerSource)),
             (options.Members.Count > 0, nameof(options.Members)),
@@ -164,18 +165,18 @@ internal static class OptionsCheck
             (options.OpenTransport is not null, nameof(options.OpenTransport)),
             (options.QuiesceTicks != 0, nameof(options.QuiesceTicks)),
         ];
-        foreach ((_, string other) in others.Where(static other => other.IsSet))
+        foreach ((_, string other) in conflicts.Where(static other => other.IsSet))
             yield return $"{name} finds the members and their IDs automatically, over TCP: leave {other} out.";
 
-        IPEndPoint? listens = options.Listen ?? ListensAt(options);
-        bool isLocal = options.Connections is null && (listens is null || IPAddress.IsLoopback(listens.Address))
+        IPEndPoint? listenAddress = options.Listen ?? SocketEndPoint(options);
+        bool isLocal = options.Connections is null && (listenAddress is null || IPAddress.IsLoopback(listenAddress.Address))
             && options.PeerList?.IsLoopback != false;
         if (options.Peers is not null && options.PeerList is null)
         {
-            yield return $"Peers is '{SecretText.Show($"{options.Peers}")}', but must be names or addresses with ports, such as "
+            yield return $"Peers is '{SecretText.Redact($"{options.Peers}")}', but must be names or addresses with ports, such as "
                 + "orders.shop.svc:7001 or [fd00::1]:7001.";
         }
-        else if (options.Peers is null && listens is null && options.Connections is null)
+        else if (options.Peers is null && listenAddress is null && options.Connections is null)
             yield return "PeerSource needs Listen or ListenSocket, so that the other replicas can reach this one.";
         else if (!isLocal && options.SharedSecret is null && options.Certificates is null)
         {
@@ -184,9 +185,9 @@ internal static class OptionsCheck
         }
     }
 
-    private static IPEndPoint? ListensAt(RaftNodeOptions options) => options.ListenSocket?.LocalEndPoint as IPEndPoint;
+    private static IPEndPoint? SocketEndPoint(RaftNodeOptions options) => options.ListenSocket?.LocalEndPoint as IPEndPoint;
 
-    private static IEnumerable<string> Times(RaftNodeOptions options)
+    private static IEnumerable<string> TimingErrors(RaftNodeOptions options)
     {
         if (options.ElectionTicks <= options.HeartbeatTicks || options.ElectionTicks > 10_000)
             yield return $"ElectionTicks is {options.ElectionTicks}, but must be more than HeartbeatTicks and at most 10,000.";
@@ -196,7 +197,7 @@ internal static class OptionsCheck
             yield return $"RequestTimeout is {options.RequestTimeout}, but must be at least TickInterval and at most one hour.";
     }
 
-    private static IEnumerable<string> Bounds(RaftNodeOptions options)
+    private static IEnumerable<string> LimitErrors(RaftNodeOptions options)
     {
         if (options.FormatMin < 1 || options.FormatMax < options.FormatMin || options.FormatMax > LogFormat.NumberMax)
         {
@@ -204,9 +205,9 @@ internal static class OptionsCheck
                 + $"{LogFormat.NumberMax}.";
         }
         int peers = Math.Max(0, options.Members.Count - 1);
-        if (MemoryBudget.Least(options.PayloadBytesMax, peers) is var least && options.MemoryBytesMax < least)
+        if (MemoryBudget.MinimumBytes(options.PayloadBytesMax, peers) is var minimum && options.MemoryBytesMax < minimum)
         {
-            yield return $"MemoryBytesMax is {options.MemoryBytesMax}, but must be at least {least} for payloads of "
+            yield return $"MemoryBytesMax is {options.MemoryBytesMax}, but must be at least {minimum} for payloads of "
                 + $"{options.PayloadBytesMax} bytes and {peers} other members.";
         }
     }

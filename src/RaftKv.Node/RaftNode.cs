@@ -22,7 +22,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         _options = options;
         _parts = parts;
-        Members = new ClusterMembers(() => Status.Raft, new MembershipRoute(parts, parts.Host.Transport, parts.Host.Time, options).ChangeAsync);
+        Members = new ClusterMembers(() => Status.Raft, new MembershipRouter(parts, parts.Host.Transport, parts.Host.Time, options).ChangeAsync);
     }
 
     /// <summary>This member's ID.</summary>
@@ -62,8 +62,8 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// </summary>
     public Task Recovered => _parts.Recovered;
 
-    /// <inheritdoc cref="GroupParts.IsWritten"/>
-    internal bool IsWritten => _parts.IsWritten;
+    /// <inheritdoc cref="GroupParts.AreWritesDone"/>
+    internal bool IsWritten => _parts.AreWritesDone;
 
     /// <inheritdoc cref="GroupParts.IsConfiguredInitialMember"/>
     internal bool IsConfiguredInitialMember => _parts.IsConfiguredInitialMember;
@@ -93,7 +93,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(openMachine);
         // Opening reads the whole log, which may take seconds, so it does not run on the caller's thread.
         cancellationToken.ThrowIfCancellationRequested();
-        GroupParts parts = await OwnThread.RunAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
+        GroupParts parts = await DedicatedThread.RunAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
         parts.Host.Start();
         parts.Start();
         return new RaftNode(parts.Host.Options, parts);
@@ -110,7 +110,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<CommandResult>(cancellationToken);
-        return NodeActivities.Wanted ? TraceProposal(payload, false, cancellationToken) : Propose(payload, false, cancellationToken);
+        return NodeActivities.IsEnabled ? TraceProposal(payload, false, cancellationToken) : Propose(payload, false, cancellationToken);
     }
 
     /// <summary>
@@ -124,7 +124,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         cancellationToken.ThrowIfCancellationRequested();
         ValueTask<CommandResult> committed =
-            NodeActivities.Wanted ? TraceProposal(payload, true, cancellationToken) : Propose(payload, true, cancellationToken);
+            NodeActivities.IsEnabled ? TraceProposal(payload, true, cancellationToken) : Propose(payload, true, cancellationToken);
         await committed.InPlace();
     }
 
@@ -138,7 +138,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
-        return NodeActivities.Wanted ? TraceReadBarrier(cancellationToken) : ReadBarrier(cancellationToken);
+        return NodeActivities.IsEnabled ? TraceReadBarrier(cancellationToken) : ReadBarrier(cancellationToken);
     }
 
     /// <summary>
@@ -162,7 +162,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         if (cancellationToken.IsCancellationRequested)
             return Task.FromCanceled<NodeId>(cancellationToken);
         TransferTask transfer = new(target);
-        _parts.Post(transfer, isAlone: true);
+        _parts.Post(transfer, isOnlyRequest: true);
         return transfer.Task.WaitAsync(cancellationToken);
     }
 
@@ -177,7 +177,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     /// <inheritdoc cref="IRaftNode.WaitForLeaderChangeAsync"/>
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        _parts.Publisher.Leaders.AfterAsync(known, cancellationToken);
+        _parts.Publisher.Leaders.WaitForChangeAsync(known, cancellationToken);
 
     /// <summary>
     /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="RaftNodeOptions.Peers"/>, its voter role.
@@ -237,7 +237,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     /// <summary>Sets the receiver of what other members send with <see cref="SendDatagram"/>. Datagrams that arrive earlier are dropped.</summary>
     /// <param name="receiver">Called concurrently, with the sender's ID. It must not block.</param>
-    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _parts.DatagramHeard = receiver;
+    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _parts.DatagramReceived = receiver;
 
     /// <summary>
     /// Sets the handler for operator connections on the members' port. They are accepted only over TLS, with
@@ -254,7 +254,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         return new DiskStatus { Flushes = flushes, MedianFlushTime = median, IsShortOfSpace = ((IRaftNode)this).IsShortOfSpace };
     }
 
-    bool IRaftNode.IsShortOfSpace => _parts.IsShortOfRoom || _parts.Host.Disk.IsFull;
+    bool IRaftNode.IsShortOfSpace => _parts.IsShortOfSpace || _parts.Host.Disk.IsFull;
 
     /// <inheritdoc cref="Driver.DrainedInput"/>
     internal Task WaitUntilMayCloseAsync() => _parts.WaitUntilMayCloseAsync();
@@ -268,7 +268,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
 
     Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
-        _parts.Publisher.ShowsAsync(condition, cancellationToken);
+        _parts.Publisher.WaitUntilAsync(condition, cancellationToken);
 
     // Opens a host that runs only this group.
     private static GroupParts Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
@@ -276,9 +276,9 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         HostParts? host = null;
         try
         {
-            host = Opening.Guard(() => HostParts.Open(options));
-            return Opening.Guard(() => new GroupParts(
-                default, host.Options.AllMembers(), host.Options, host, host.Machine(default, openMachine), ownsHost: true)).RequireFormat();
+            host = StorageGuard.Run(() => HostParts.Open(options));
+            return StorageGuard.Run(() => new GroupParts(
+                default, host.Options.AllMembers(), host.Options, host, host.MachineFactory(default, openMachine), ownsHost: true)).RequireFormat();
         }
         catch
         {
@@ -292,13 +292,13 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     }
 
     // These are separate methods, because their callers would otherwise allocate the closures even when nothing listens for traces.
-    private ValueTask<CommandResult> TraceProposal(ReadOnlyMemory<byte> payload, bool endsCommitted, CancellationToken cancellationToken) =>
-        NodeActivities.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, endsCommitted, cancellationToken));
+    private ValueTask<CommandResult> TraceProposal(ReadOnlyMemory<byte> payload, bool completesOnCommit, CancellationToken cancellationToken) =>
+        NodeActivities.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, completesOnCommit, cancellationToken));
 
     private ValueTask TraceReadBarrier(CancellationToken cancellationToken) =>
         NodeActivities.TraceAsync("raftkv.read_barrier", NodeId, Group, () => ReadBarrier(cancellationToken));
 
-    private ValueTask<CommandResult> Propose(ReadOnlyMemory<byte> payload, bool endsCommitted, CancellationToken cancellationToken)
+    private ValueTask<CommandResult> Propose(ReadOnlyMemory<byte> payload, bool completesOnCommit, CancellationToken cancellationToken)
     {
         if (payload.Length > _options.PayloadBytesMax)
         {
@@ -310,7 +310,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
             return ValueTask.FromException<CommandResult>(DiskRefusal(
                 "The disk has no space for the log, and no other member is the leader."));
         }
-        if (_parts.LacksRoomFor(payload))
+        if (_parts.LacksSpaceFor(payload))
         {
             return ValueTask.FromException<CommandResult>(DiskRefusal(
                 "The disk is nearly full, so only commands that free space are accepted. Delete keys and compact, or free disk space."));
@@ -320,22 +320,22 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         if (!_parts.ProposalLimit.TryEnter(payload.Length))
             return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.Busy, "Too many writes are pending."));
         ProposalTask proposal =
-            ProposalTask.Begin(payload.Span, _parts.ProposalLimit, _parts.Host.Metrics, _parts.Envelopes, endsCommitted);
+            ProposalTask.Begin(payload.Span, _parts.ProposalLimit, _parts.Host.Metrics, _parts.Envelopes, completesOnCommit);
         proposal.CancelWith(cancellationToken);
-        ValueTask<CommandResult> ended = proposal.Task;
+        ValueTask<CommandResult> completion = proposal.Task;
         _parts.Post(proposal, _parts.ProposalLimit.Count == 1);
-        return ended;
+        return completion;
     }
 
     private ValueTask ReadBarrier(CancellationToken cancellationToken)
     {
-        if (_parts.Host.ReadThreads.Waiting >= _options.PendingReadsMax || !_parts.ReadLimit.TryEnter(0))
+        if (_parts.Host.ReadThreads.QueueLength >= _options.PendingReadsMax || !_parts.ReadLimit.TryEnter(0))
             return ValueTask.FromException(Refusal(RaftKvError.Busy, "Too many reads are pending."));
         ReadTask read = ReadTask.Begin(_parts.ReadLimit, _parts.Host.Metrics);
         read.CancelWith(cancellationToken);
-        ValueTask ended = read.Task;
+        ValueTask completion = read.Task;
         _parts.Post(read, _parts.ReadLimit.Count == 1);
-        return ended;
+        return completion;
     }
 
     // The inner exception distinguishes a full disk from a store that has reached its quota.

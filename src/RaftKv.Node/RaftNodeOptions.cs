@@ -175,13 +175,13 @@ public sealed class RaftNodeOptions
     /// tolerance stays reduced for longer.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = 1, Wanted = "more than 0")]
+    [Setting(Min = 1, RangeText = "more than 0")]
     public TimeSpan ReplaceVoterAfter { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>With <see cref="Peers"/>, how long a learner may be unreachable before it is removed. It can join again.</summary>
     /// <value>Default 2 minutes; more than 0, and effectively at least two election timeouts. The cluster is degraded meanwhile.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = 1, Wanted = "more than 0")]
+    [Setting(Min = 1, RangeText = "more than 0")]
     public TimeSpan RemoveMemberAfter { get; init; } = TimeSpan.FromMinutes(2);
 
     /// <summary>The duration of a tick, which is Raft's unit of time.</summary>
@@ -191,7 +191,7 @@ public sealed class RaftNodeOptions
     /// Too large: slow failover.
     /// </remarks>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = TimeSpan.TicksPerMillisecond, Max = 10 * TimeSpan.TicksPerSecond, Wanted = "between 1 ms and 10 s")]
+    [Setting(Min = TimeSpan.TicksPerMillisecond, Max = 10 * TimeSpan.TicksPerSecond, RangeText = "between 1 ms and 10 s")]
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>How many ticks without a heartbeat make this node start an election (Raft 5.2).</summary>
@@ -216,7 +216,7 @@ public sealed class RaftNodeOptions
     /// <remarks>
     /// It affects only elections. A leader keeps its role until it fails or you call <see cref="RaftNode.TransferLeadershipAsync"/>.
     /// </remarks>
-    [Setting(Min = 0, Max = 10_000, Wanted = "between 0 and 10,000")]
+    [Setting(Min = 0, Max = 10_000, RangeText = "between 0 and 10,000")]
     public int ElectionDelayTicks { get; init; }
 
     /// <summary>
@@ -253,7 +253,7 @@ public sealed class RaftNodeOptions
     /// to replace their leader. Too large: without a quorum, a stop lasts until its requests time out.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = 0, Max = TimeSpan.TicksPerHour, Wanted = "between 0 and one hour")]
+    [Setting(Min = 0, Max = TimeSpan.TicksPerHour, RangeText = "between 0 and one hour")]
     public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The largest payload of one proposal.</summary>
@@ -384,7 +384,7 @@ public sealed class RaftNodeOptions
     /// Use the same value on all members.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = 0, Max = TimeSpan.TicksPerDay, Wanted = "between 0 and one day")]
+    [Setting(Min = 0, Max = TimeSpan.TicksPerDay, RangeText = "between 0 and one day")]
     public TimeSpan AttestationInterval { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The source of time.</summary>
@@ -397,20 +397,20 @@ public sealed class RaftNodeOptions
 
     /// <summary>Validates the options, as a start does. It changes nothing.</summary>
     /// <returns>One message for each mistake, with the names of the options. Empty if the options are valid.</returns>
-    public IReadOnlyList<string> FindMistakes() => OptionsCheck.Find(this);
+    public IReadOnlyList<string> FindMistakes() => OptionsCheck.FindErrors(this);
 
     /// <summary>Returns the clock that a node with these options uses. It works before the node is started.</summary>
     /// <returns>
     /// <see cref="TimeProvider"/>. The system provider is replaced by one that counts the time that the machine sleeps, and whose timers do not need
     /// the thread pool.
     /// </returns>
-    public TimeProvider GetClock() => ThreadTime.For(TimeProvider);
+    public TimeProvider GetClock() => ThreadTimeProvider.For(TimeProvider);
 
     /// <summary>Whether a node with an empty directory starts without a configuration and waits to be added.</summary>
-    internal bool FoundsNothing => JoinsExisting || JoinThrough is not null || FindsPeers;
+    internal bool WaitsToJoin => JoinsExisting || JoinThrough is not null || UsesDiscovery;
 
     /// <summary>Whether membership is automatic.</summary>
-    internal bool FindsPeers => !_ignoresPeers && (Peers is not null || PeerSource is not null);
+    internal bool UsesDiscovery => !_ignoresPeers && (Peers is not null || PeerSource is not null);
 
     /// <summary>The parsed <see cref="Peers"/>, or null if it is not set or is invalid.</summary>
     internal PeerList? PeerList => Peers is null ? null : PeerList.Parse(Peers);
@@ -424,7 +424,7 @@ public sealed class RaftNodeOptions
     }
 
     /// <summary>Returns a copy with the member ID that is stored in the directory.</summary>
-    internal RaftNodeOptions For(NodeId member)
+    internal RaftNodeOptions WithNodeId(NodeId member)
     {
         RaftNodeOptions copy = (RaftNodeOptions)MemberwiseClone();
         copy._nodeId = member;
@@ -432,14 +432,14 @@ public sealed class RaftNodeOptions
     }
 
     /// <summary>The connection idle timeout. It is at least two election timeouts, because users raise those where pauses are long.</summary>
-    internal TimeSpan SilenceTimeout =>
+    internal TimeSpan IdleTimeout =>
         TimeSpan.FromTicks(Math.Max(TcpTransportOptions.SilenceTimeoutDefault.Ticks, 2 * ElectionTicks * TickInterval.Ticks));
 
     /// <summary>The log formats that this build supports.</summary>
-    internal LogFormatRange Formats { get => _formats ?? LibraryFormat.With(FormatMin, FormatMax); init => _formats = value; }
+    internal LogFormatRange Formats { get => _formats ?? LibraryFormat.RangeFor(FormatMin, FormatMax); init => _formats = value; }
 
     /// <summary>How many members vote if membership is automatic, and otherwise 0.</summary>
-    internal int AutomaticVoters { get => FindsPeers ? Voters : field; init; }
+    internal int AutomaticVoters { get => UsesDiscovery ? Voters : field; init; }
 
     /// <inheritdoc cref="Driver.NodeDriverOptions.ReleaseEntriesMin"/>
     internal long ReleaseEntriesMin { get; init; } = Driver.NodeDriverOptions.ReleaseEntriesMinDefault;
@@ -522,5 +522,5 @@ public sealed class RaftNodeOptions
     }
 
     /// <summary>One sentence for each invalid value in the configuration.</summary>
-    internal IEnumerable<string> ConfigurationMistakes => _configured.Mistakes;
+    internal IEnumerable<string> ConfigurationErrors => _configured.Errors;
 }

@@ -64,7 +64,7 @@ public sealed class RaftNodeStatus
     internal Term? LeadingTerm => StopReason is null && !IsRebuilding && Raft.Role == Role.Leader ? Raft.Term : null;
 
     /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
-    internal string? Impasse { get; init; }
+    internal string? StallReason { get; init; }
 
     /// <summary>Why the node stopped, or null while it runs.</summary>
     public required RaftKvException? StopReason { get; init; }

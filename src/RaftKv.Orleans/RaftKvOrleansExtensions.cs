@@ -93,7 +93,7 @@ public static class RaftKvOrleansExtensions
             .ValidateOnStart();
         if (configure is not null)
             options.Configure(configure);
-        HistoryBound.Add(services, provider => OptionsOf<TOptions>(provider, name).StoreKey);
+        HistoryLimitService.Add(services, provider => OptionsOf<TOptions>(provider, name).StoreKey);
         return provider => new ProviderStore(provider, OptionsOf<TOptions>(provider, name));
     }
 

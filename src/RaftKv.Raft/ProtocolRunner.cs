@@ -10,10 +10,10 @@ namespace RaftKv.Raft;
 internal sealed class ProtocolRunner
 {
     private readonly Protocol _protocol;
-    private readonly Dispatcher _dispatcher;
+    private readonly MessageDispatcher _dispatcher;
     private readonly StateAudit? _audit;
     private bool _mustPump = true;
-    private bool _isSettled;
+    private bool _isIdle;
     private long _readyNumber;
     private string? _fault;
 
@@ -29,23 +29,23 @@ internal sealed class ProtocolRunner
         {
             throw new ArgumentException($"The restored state is inconsistent: {violation.Message}", nameof(restored), violation);
         }
-        _dispatcher = new Dispatcher(_protocol);
+        _dispatcher = new MessageDispatcher(_protocol);
     }
 
     public bool HasReady
     {
         get
         {
-            if (_isSettled)
+            if (_isIdle)
                 return false;
             Pump();
             bool hasReady = !_protocol.Outbox.IsEmpty || (_fault is null && (_protocol.HasUnwritten || _protocol.HasPage));
-            _isSettled = !hasReady;
+            _isIdle = !hasReady;
             return hasReady;
         }
     }
 
-    public RaftStatus Status => StatusReport.Of(_protocol, _dispatcher.Refused, _fault);
+    public RaftStatus Status => StatusReport.Of(_protocol, _dispatcher.RefusedCount, _fault);
 
     public Protocol Protocol => _protocol;
 
@@ -68,7 +68,7 @@ internal sealed class ProtocolRunner
         {
             Fault(violation);
         }
-        Touch();
+        MarkDirty();
     }
 
     public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat) => IsFaulted ? null : _dispatcher.RespondWhileInstalling(heartbeat);
@@ -77,7 +77,7 @@ internal sealed class ProtocolRunner
     {
         if (_fault is not null)
             return ReceiveStatus.Faulted;
-        Touch();
+        MarkDirty();
         try
         {
             return _dispatcher.Receive(message);
@@ -94,7 +94,7 @@ internal sealed class ProtocolRunner
         if (_fault is not null)
             return;
         ArgumentOutOfRangeException.ThrowIfGreaterThan(readyNumber, _readyNumber);
-        _isSettled = false;
+        _isIdle = false;
         try
         {
             // A completed write usually causes no messages, and entries to apply are found without a pump.
@@ -114,7 +114,7 @@ internal sealed class ProtocolRunner
         {
             // There is new work only if the apply limit was delaying entries.
             if (_protocol.Applier.ReportApplied(index))
-                Touch();
+                MarkDirty();
         }
         catch (InvariantViolationException violation)
         {
@@ -135,7 +135,7 @@ internal sealed class ProtocolRunner
     public void Limit(in EntryLimits limits)
     {
         if (_fault is null && limits != _protocol.Limits && _protocol.Limit(limits))
-            Touch();
+            MarkDirty();
     }
 
     /// <summary>Wakes the group if it is quiesced, and passes a request to the current role.</summary>
@@ -147,10 +147,10 @@ internal sealed class ProtocolRunner
     {
         if (_fault is not null)
             return faulted;
-        Touch();
+        MarkDirty();
         try
         {
-            _protocol.Quiescence.Disturb();
+            _protocol.Quiescence.RecordActivity();
             return request(_protocol.Role, input);
         }
         catch (InvariantViolationException violation)
@@ -160,14 +160,15 @@ internal sealed class ProtocolRunner
         }
     }
 
-    public TResult Request<TResult>(Func<RoleState, TResult> request, TResult faulted) => Request(request, static (role, ask) => ask(role), faulted);
+    public TResult Request<TResult>(Func<RoleState, TResult> request, TResult faulted) =>
+        Request(request, static (role, callback) => callback(role), faulted);
 
     /// <summary>Reports an external event to the protocol.</summary>
     public void Report<TInput>(TInput input, Action<Protocol, TInput> report)
     {
         if (_fault is not null)
             return;
-        Touch();
+        MarkDirty();
         try
         {
             report(_protocol, input);
@@ -178,13 +179,13 @@ internal sealed class ProtocolRunner
         }
     }
 
-    public void Report(Action<Protocol> report) => Report(report, static (protocol, tell) => tell(protocol));
+    public void Report(Action<Protocol> report) => Report(report, static (protocol, callback) => callback(protocol));
 
     // Notes that an input arrived. Output is computed on demand, so that inputs that arrive together share one Ready.
-    private void Touch()
+    private void MarkDirty()
     {
         _mustPump = true;
-        _isSettled = false;
+        _isIdle = false;
     }
 
     private void Pump()
@@ -218,8 +219,8 @@ internal sealed class ProtocolRunner
 
     private void Fault(InvariantViolationException violation)
     {
-        _fault = $"{violation.Message} [{StatusReport.Line(_protocol)}]";
-        _isSettled = false;
+        _fault = $"{violation.Message} [{StatusReport.Summarize(_protocol)}]";
+        _isIdle = false;
         _protocol.Outbox.Clear();
         _protocol.Outbox.Add(new CoreFaulted { Term = _protocol.Term, Reason = _fault });
     }

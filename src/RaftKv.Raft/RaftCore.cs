@@ -83,7 +83,7 @@ public sealed class RaftCore
     public ReceiveStatus Receive(Message message)
     {
         ArgumentNullException.ThrowIfNull(message);
-        message.ThrowIfHandedBack();
+        message.ThrowIfReturned();
         return _runner.Receive(message);
     }
 
@@ -102,7 +102,8 @@ public sealed class RaftCore
     {
         if (!_runner.IsFaulted)
             ArgumentOutOfRangeException.ThrowIfZero(proposals.Length, nameof(proposals));
-        return _runner.Request(proposals, static (role, all) => role.Propose(all), new ProposeResult(ProposeStatus.Faulted, default, NodeId.None));
+        return _runner.Request(
+            proposals, static (role, items) => role.Propose(items), new ProposeResult(ProposeStatus.Faulted, default, NodeId.None));
     }
 
     /// <summary>
@@ -124,7 +125,7 @@ public sealed class RaftCore
     {
         if (!_runner.IsFaulted)
             ArgumentOutOfRangeException.ThrowIfZero(changes.Length, nameof(changes));
-        return _runner.Request(changes, (role, all) => role.Change(all, mode), FaultedChange);
+        return _runner.Request(changes, (role, items) => role.Change(items, mode), FaultedChange);
     }
 
     /// <summary>Leaves a committed joint configuration. Only the leader can do this.</summary>
@@ -138,9 +139,9 @@ public sealed class RaftCore
     public void PeersSpeak(IReadOnlyDictionary<NodeId, LogFormatRange> formats)
     {
         ArgumentNullException.ThrowIfNull(formats);
-        _runner.Report(formats, static (protocol, heard) =>
+        _runner.Report(formats, static (protocol, reported) =>
         {
-            protocol.PeerFormats.Heard(heard);
+            protocol.PeerFormats.Update(reported);
             protocol.Role.PeerFormatsChanged();
         });
     }
@@ -165,7 +166,7 @@ public sealed class RaftCore
     public void RequireLog(LogIndex through) => _runner.Report(through, static (protocol, index) => protocol.RequireLog(index));
 
     /// <summary>Wakes a quiesced group, so that the leader learns which members are reachable.</summary>
-    public void Wake() => _runner.Report(static protocol => protocol.Quiescence.Disturb());
+    public void Wake() => _runner.Report(static protocol => protocol.Quiescence.RecordActivity());
 
     /// <summary>
     /// Writes the initial configuration to an empty log, as entry 1 of term 1. That term has no leader. The entry is persisted and committed like any
@@ -252,7 +253,7 @@ public sealed class RaftCore
     /// </summary>
     public void ReportUnreachable(NodeId peer) => _runner.Report(peer, static (protocol, id) =>
     {
-        protocol.Quiescence.Disturb();
+        protocol.Quiescence.RecordActivity();
         (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Unreachable();
     });
 
@@ -266,7 +267,7 @@ public sealed class RaftCore
     /// </remarks>
     public void ReportGone(NodeId peer) => _runner.Report(peer, static (protocol, id) =>
     {
-        (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Availability.Lost();
+        (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Availability.MarkLost();
         protocol.EarlyElection.Report(id);
     });
 
@@ -292,6 +293,6 @@ public sealed class RaftCore
         ArgumentNullException.ThrowIfNull(ready);
         if (!ready.BelongsTo(_protocol.Outbox))
             throw new ArgumentException("This Ready was created by another RaftCore. Return it to the core that created it.", nameof(ready));
-        _protocol.Outbox.TakeBack(ready);
+        _protocol.Outbox.Return(ready);
     }
 }

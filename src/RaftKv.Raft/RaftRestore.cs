@@ -30,12 +30,12 @@ public sealed class RaftRestore
     /// <param name="index">An entry of the log, or its base.</param>
     public Configuration ConfigurationAt(LogIndex index)
     {
-        Configuration present = Configuration;
+        Configuration current = Configuration;
         foreach (ConfigurationEntry entry in Configurations)
         {
             if (entry.Index <= index)
-                present = entry.Configuration;
+                current = entry.Configuration;
         }
-        return present;
+        return current;
     }
 }

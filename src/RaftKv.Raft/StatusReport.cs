@@ -33,7 +33,7 @@ internal static class StatusReport
         };
     }
 
-    public static string Line(Protocol protocol) =>
+    public static string Summarize(Protocol protocol) =>
         $"node {protocol.Self}, {protocol.Role.Kind}, term {protocol.Term}, vote {protocol.VotedFor}, commit {protocol.Commit}, "
         + $"applied {protocol.Applier.Applied} of {protocol.Applier.HandedOut}, log {protocol.Log.Base} to {protocol.Log.Last}, "
         + $"durable {protocol.Log.Durable}, {protocol.Configuration}";
@@ -47,8 +47,8 @@ internal static class StatusReport
             peers[i] = new PeerStatus(
                 peer.Id, peer.State, peer.Match, peer.Next, peer.Inflight.Count, peer.Inflight.Bytes, peer.Active, protocol.PeerFormats.Of(peer.Id))
             {
-                HasAnswered = peer.HasAnswered,
-                SilentTicks = protocol.Now - peer.SilentSince,
+                HasAnswered = peer.HasResponded,
+                SilentTicks = protocol.Now - peer.LastContactAt,
             };
         }
         return peers;

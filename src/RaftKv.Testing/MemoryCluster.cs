@@ -48,11 +48,11 @@ public sealed class MemoryCluster : IAsyncDisposable
         MemoryCluster cluster = new(members, leaseTime, requestTimeout);
         try
         {
-            for (int at = 0; at < members; at++)
-                await cluster.OpenAsync(at, cancellationToken).ConfigureAwait(false);
+            for (int index = 0; index < members; index++)
+                await cluster.OpenAsync(index, cancellationToken).ConfigureAwait(false);
             await cluster.WaitForLeaderAsync(cancellationToken).ConfigureAwait(false);
             foreach (KeyValueStore store in cluster._stores)
-                await UntilAsync(() => IsServedAsync(store, cancellationToken), cancellationToken).ConfigureAwait(false);
+                await WaitUntilAsync(() => CanReadAsync(store, cancellationToken), cancellationToken).ConfigureAwait(false);
             return cluster;
         }
         catch
@@ -68,12 +68,12 @@ public sealed class MemoryCluster : IAsyncDisposable
     public async Task<KeyValueStore> WaitForLeaderAsync(CancellationToken cancellationToken = default)
     {
         KeyValueStore? leader = null;
-        await UntilAsync(
+        await WaitUntilAsync(
             async () =>
             {
                 // A partitioned leader may not have stepped down yet, so require that it can reach a quorum.
-                leader = _stores.Where(store => Leads(store) && IsInMajority(store)).MaxBy(static store => store.Status.Term);
-                return leader is not null && await IsServedAsync(leader, cancellationToken).ConfigureAwait(false) && Leads(leader);
+                leader = _stores.Where(store => IsLeader(store) && CanReachQuorum(store)).MaxBy(static store => store.Status.Term);
+                return leader is not null && await CanReadAsync(leader, cancellationToken).ConfigureAwait(false) && IsLeader(leader);
             },
             cancellationToken).ConfigureAwait(false);
         return leader!;
@@ -121,9 +121,9 @@ public sealed class MemoryCluster : IAsyncDisposable
         await Task.WhenAll(_stores.OfType<KeyValueStore>().Select(static store => store.DisposeAsync().AsTask())).ConfigureAwait(false);
     }
 
-    private static bool Leads(KeyValueStore store) => store.Status is { Role: Role.Leader, Fault: null };
+    private static bool IsLeader(KeyValueStore store) => store.Status is { Role: Role.Leader, Fault: null };
 
-    private static async Task<bool> IsServedAsync(KeyValueStore store, CancellationToken cancellationToken)
+    private static async Task<bool> CanReadAsync(KeyValueStore store, CancellationToken cancellationToken)
     {
         try
         {
@@ -136,7 +136,7 @@ public sealed class MemoryCluster : IAsyncDisposable
         }
     }
 
-    private static async Task UntilAsync(Func<Task<bool>> condition, CancellationToken cancellationToken)
+    private static async Task WaitUntilAsync(Func<Task<bool>> condition, CancellationToken cancellationToken)
     {
         long start = TimeProvider.System.GetTimestamp();
         while (!await condition().ConfigureAwait(false))
@@ -147,25 +147,25 @@ public sealed class MemoryCluster : IAsyncDisposable
         }
     }
 
-    private bool IsInMajority(KeyValueStore store) =>
+    private bool CanReachQuorum(KeyValueStore store) =>
         2 * _addresses.Keys.Count(other => !_network.IsCut(store.Status.NodeId, other)) > _addresses.Count;
 
-    private int IndexOf(KeyValueStore member) => Array.IndexOf(_stores, member) is >= 0 and var at
-        ? at
+    private int IndexOf(KeyValueStore member) => Array.IndexOf(_stores, member) is >= 0 and var index
+        ? index
         : throw new ArgumentException("The store is not a current member of this cluster. After a restart, get it from Members.", nameof(member));
 
-    private async Task<KeyValueStore> OpenAsync(int at, CancellationToken cancellationToken)
+    private async Task<KeyValueStore> OpenAsync(int index, CancellationToken cancellationToken)
     {
         KeyValueStoreOptions options = new()
         {
-            Storage = _directories[at],
-            NodeId = new NodeId(at + 1),
+            Storage = _directories[index],
+            NodeId = new NodeId(index + 1),
             Members = _addresses,
             OpenTransport = setup => _network.Open(setup.NodeId, setup.Receiver, setup.Snapshots),
             TickInterval = Tick,
             LeaseTimeProvider = _leaseTime,
             RequestTimeout = _requestTimeout,
         };
-        return _stores[at] = await KeyValueStore.OpenAsync(options, cancellationToken).ConfigureAwait(false);
+        return _stores[index] = await KeyValueStore.OpenAsync(options, cancellationToken).ConfigureAwait(false);
     }
 }

@@ -7,12 +7,12 @@ namespace RaftKv;
 /// <summary>Where and how often the leader saves backups. Use the same settings on all members.</summary>
 public sealed record BackupOptions
 {
-    private const long Shortest = 10 * TimeSpan.TicksPerMillisecond;
-    private const long Longest = 366 * TimeSpan.TicksPerDay;
-    private const string Durations = "between 10 ms and a year";
+    private const long DurationTicksMin = 10 * TimeSpan.TicksPerMillisecond;
+    private const long DurationTicksMax = 366 * TimeSpan.TicksPerDay;
+    private const string DurationRangeText = "between 10 ms and a year";
 
     // A string rather than a list, so that record equality compares it by value.
-    private string? _unreadable;
+    private string? _parseError;
 
     /// <summary>The backup folder, or the URL of a bucket. Set either this or <see cref="Target"/>.</summary>
     /// <remarks>
@@ -28,13 +28,15 @@ public sealed record BackupOptions
     /// <summary>How often changes are saved. If all members' disks are lost, you lose about this much time of writes.</summary>
     /// <value>Default 10 s; 10 ms to one year. Each interval that has changes creates one file.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = Shortest, Max = Longest, Wanted = Durations, Flag = "backup-interval", Help = "how often changes are saved")]
+    [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText, Flag = "backup-interval",
+        Help = "how often changes are saved")]
     public TimeSpan Interval { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How often the whole store is saved. Only the time during which the cluster runs is counted.</summary>
     /// <value>Default one day; 10 ms to one year. If it is too long, a restore has to replay many changes.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = Shortest, Max = Longest, Wanted = Durations, Flag = "backup-full-interval", Help = "how often the whole store is saved")]
+    [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText, Flag = "backup-full-interval",
+        Help = "how often the whole store is saved")]
     public TimeSpan FullInterval { get; set; } = TimeSpan.FromDays(1);
 
     /// <summary>The number of scheduled full backups to keep. Everything that was saved after the oldest of them is kept too.</summary>
@@ -47,7 +49,7 @@ public sealed record BackupOptions
     /// <summary>How long the target may make no progress before the backup fails. Automatic compaction waits this long for a backup.</summary>
     /// <value>Default 30 s; 10 ms to a year.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = Shortest, Max = Longest, Wanted = Durations)]
+    [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText)]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Binds <see cref="Interval"/> from configuration. Do not use it in code.</summary>
@@ -66,22 +68,22 @@ public sealed record BackupOptions
     public override string ToString() => $"BackupOptions {{ Folder = {PathText.Redact(Folder)}, Target = {Target}, Interval = {Interval}, "
         + $"FullInterval = {FullInterval}, Keep = {Keep}, Timeout = {Timeout} }}";
 
-    internal IEnumerable<string> Mistakes()
+    internal IEnumerable<string> ValidationErrors()
     {
         const string Setting = "Backup:Folder";
-        if ((_unreadable ?? BucketUrl.Mistake(Setting, Folder) ?? PathText.Mistake(Setting, BucketUrl.PathOrNull(Folder))) is { } mistake)
-            yield return mistake;
+        if ((_parseError ?? BucketUrl.Validate(Setting, Folder) ?? PathText.FindError(Setting, BucketUrl.PathOrNull(Folder))) is { } error)
+            yield return error;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Backup needs either a Folder or a Target.";
-        foreach (string outOfRange in SettingTable<BackupOptions>.Mistakes(this, "Backup:"))
+        foreach (string outOfRange in SettingTable<BackupOptions>.FindErrors(this, "Backup:"))
             yield return outOfRange;
     }
 
-    private TimeSpan Read(IConfigurationSection? section, TimeSpan otherwise)
+    private TimeSpan Read(IConfigurationSection? section, TimeSpan fallback)
     {
         ConfiguredOptions configured = new();
-        TimeSpan time = configured.Duration(section, otherwise);
-        _unreadable ??= configured.Mistakes.FirstOrDefault();
+        TimeSpan time = configured.Duration(section, fallback);
+        _parseError ??= configured.Errors.FirstOrDefault();
         return time;
     }
 }

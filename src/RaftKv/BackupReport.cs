@@ -25,22 +25,22 @@ public sealed class BackupReport
         return Examine(new BackupReader(target, TimeProvider.System, null, cancellationToken) { Keys = options.ReadKeys() }, progress);
     }
 
-    internal static BackupReport Examine(BackupReader place, Action<long, long>? progress)
+    internal static BackupReport Examine(BackupReader reader, Action<long, long>? progress)
     {
-        IReadOnlyList<BackupHistory> histories = new BackupCatalog(place).Histories;
+        IReadOnlyList<BackupHistory> histories = new BackupCatalog(reader).Histories;
         (long done, long total) = (0, histories.Sum(static history => history.Fulls.Count + history.Changes.Count));
         (List<BackupRange> ranges, List<string> defects, HashSet<string> missingKeys) = ([], [], []);
         foreach (BackupHistory history in histories)
         {
-            List<BackupName> sound = [];
-            foreach ((BackupName file, IEnumerable<ReadOnlyMemory<byte>> content) in place.ReadAll([.. history.Fulls, .. history.Changes]))
+            List<BackupName> intact = [];
+            foreach ((BackupName file, IEnumerable<ReadOnlyMemory<byte>> content) in reader.ReadAll([.. history.Fulls, .. history.Changes]))
             {
                 try
                 {
-                    if (Defect(content) is { } defect)
+                    if (FindDefect(content) is { } defect)
                         defects.Add($"{file}: {defect.TrimEnd('.')}.");
                     else
-                        sound.Add(file);
+                        intact.Add(file);
                 }
                 catch (RaftKvException missingKey)
                 {
@@ -51,7 +51,7 @@ public sealed class BackupReport
                 progress?.Invoke(++done, total);
             }
             defects.AddRange(history.Orphans().Select(static file => $"{file}: the file before it is missing."));
-            ranges.AddRange(BackupCatalog.Ranges(new BackupHistory(history.Id, sound)).Select(static range => new BackupRange
+            ranges.AddRange(BackupCatalog.Ranges(new BackupHistory(history.Id, intact)).Select(static range => new BackupRange
             {
                 History = BackupName.Describe(range.Last.History),
                 FirstRevision = range.First.Revision,
@@ -63,13 +63,13 @@ public sealed class BackupReport
         return new BackupReport(ranges, defects);
     }
 
-    private static string? Defect(IEnumerable<ReadOnlyMemory<byte>> content)
+    private static string? FindDefect(IEnumerable<ReadOnlyMemory<byte>> content)
     {
         try
         {
             return content.Sum(static piece => (long)piece.Length) > 0 ? null : "it is empty";
         }
-        catch (Exception e) when (StateBuilder.IsOfFile(e))
+        catch (Exception e) when (RestoredStoreBuilder.IsBadFileError(e))
         {
             return e.Message;
         }

@@ -10,24 +10,24 @@ internal static class BucketUrl
     private const string AzureBlobs = "RaftKv.Backups.AzureBlobs";
 
     /// <summary>Whether the text looks like a bucket URL. It may still be malformed.</summary>
-    public static bool Is([NotNullWhen(true)] string? text) => text is not null && PackageOf(text) is not null;
+    public static bool IsBucketUrl([NotNullWhen(true)] string? text) => text is not null && PackageOf(text) is not null;
 
     /// <summary>Returns the text if it is a path, or null if it is a bucket URL.</summary>
-    public static string? PathOrNull(string? text) => Is(text) ? null : text;
+    public static string? PathOrNull(string? text) => IsBucketUrl(text) ? null : text;
 
     /// <summary>Returns an error message for an invalid bucket URL, or null for a valid one or a path. Sends no request.</summary>
-    public static string? Mistake(string setting, string? url)
+    public static string? Validate(string setting, string? url)
     {
-        if (!Is(url))
+        if (!IsBucketUrl(url))
             return null;
         try
         {
             _ = Open(url);
             return null;
         }
-        catch (ArgumentException wrong)
+        catch (ArgumentException error)
         {
-            return $"{setting} is '{UrlText.RedactOne(url).Trim()}'. {wrong.Message}";
+            return $"{setting} is '{UrlText.RedactUrl(url).Trim()}'. {error.Message}";
         }
     }
 

@@ -14,14 +14,14 @@ internal sealed class DeclaredCachePrefixes(TimeProvider time)
     private long _refusedAt;
 
     /// <summary>The first byte of every cache entry. No text, JSON or protobuf begins with it.</summary>
-    public static ReadOnlyMemory<byte> Mark { get; } = new byte[] { 1 };
+    public static ReadOnlyMemory<byte> EntryMarker { get; } = new byte[] { 1 };
 
     /// <summary>
     /// Returns the prefix that must be declared before this put, including any prefix that a decorator added. Returns null if there is none.
     /// </summary>
-    public ReadOnlyMemory<byte>? Due(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
+    public ReadOnlyMemory<byte>? FindUndeclared(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
     {
-        if (options is not { CachePrefix: { IsEmpty: false } given } || !value.Span.StartsWith(Mark.Span))
+        if (options is not { CachePrefix: { IsEmpty: false } cachePrefix } || !value.Span.StartsWith(EntryMarker.Span))
             return null;
         ReadOnlyMemory<byte>[] declared = _declared;
         foreach (ReadOnlyMemory<byte> prefix in declared)
@@ -29,13 +29,13 @@ internal sealed class DeclaredCachePrefixes(TimeProvider time)
             if (key.Span.StartsWith(prefix.Span))
                 return null;
         }
-        bool waits = Volatile.Read(ref _refusedAt) is not 0 and var refused && time.GetElapsedTime(refused) < RetryInterval;
-        if (waits || declared.Length >= PrefixesMax || key.Span.IndexOf(given.Span) is not (>= 0 and var at))
+        bool isBackingOff = Volatile.Read(ref _refusedAt) is not 0 and var refusedAt && time.GetElapsedTime(refusedAt) < RetryInterval;
+        if (isBackingOff || declared.Length >= PrefixesMax || key.Span.IndexOf(cachePrefix.Span) is not (>= 0 and var offset))
             return null;
-        return key[..(at + given.Length)];
+        return key[..(offset + cachePrefix.Length)];
     }
 
-    public void Declared(ReadOnlyMemory<byte> prefix)
+    public void MarkDeclared(ReadOnlyMemory<byte> prefix)
     {
         lock (_lock)
         {
@@ -48,5 +48,5 @@ internal sealed class DeclaredCachePrefixes(TimeProvider time)
     /// Records that a server refused a declaration. Declarations resume after a minute, because the server may have been upgraded by then.
     /// </summary>
     /// <returns>Whether this is the first refusal.</returns>
-    public bool Refused() => Interlocked.Exchange(ref _refusedAt, Math.Max(1, time.GetTimestamp())) == 0;
+    public bool RecordRefusal() => Interlocked.Exchange(ref _refusedAt, Math.Max(1, time.GetTimestamp())) == 0;
 }

@@ -33,21 +33,21 @@ namespace RaftKv;
 /// </remarks>
 public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 {
-    private readonly StoreParts _parts;
-    private readonly OpeningNode _node;
+    private readonly StoreComponents _parts;
+    private readonly DeferredNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly RequestRules _rules;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
-    private readonly DeclaredCachePrefixes _caches = new(TimeProvider.System);
+    private readonly DeclaredCachePrefixes _cachePrefixes = new(TimeProvider.System);
     private readonly LeaderEvents _leaderEvents;
-    private readonly Func<StoreCopy> _beginCopy;
+    private readonly Func<StoreSnapshotCopy> _beginCopy;
 
-    private KeyValueStore(StoreParts parts, KeyValueStoreOptions options)
+    private KeyValueStore(StoreComponents parts, KeyValueStoreOptions options)
     {
         (_parts, _node, _machine, _rules, _reader, _proposer) = (parts, parts.Node, parts.Machine, parts.Rules, parts.Reader, parts.Proposer);
         _leaderEvents = new LeaderEvents(this);
-        _beginCopy = () => StoreCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
+        _beginCopy = () => StoreSnapshotCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
         if (options.ServesOperators)
             _node.ServeOperators(new OperatorService(this, _beginCopy, options).Serve);
     }
@@ -98,25 +98,25 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal WatchHub Watches => _parts.Watches;
 
-    internal HistorySize History => _parts.History;
+    internal HistorySizeMonitor History => _parts.History;
 
-    internal BackupKeeper? Backups => _parts.Backups;
+    internal BackupScheduler? Backups => _parts.Backups;
 
     internal ObjectHost Objects => _parts.Objects.Host;
 
     /// <summary>The member's clock.</summary>
     internal TimeProvider Time => _node.Time;
 
-    /// <inheritdoc cref="StoreParts.GivenLeaseTime"/>
-    internal TimeProvider? GivenLeaseTime => _parts.GivenLeaseTime;
+    /// <inheritdoc cref="StoreComponents.CustomLeaseTime"/>
+    internal TimeProvider? CustomLeaseTime => _parts.CustomLeaseTime;
 
     internal StoreReader Reader => _reader;
 
-    /// <inheritdoc cref="StoreParts.HeldLeases"/>
+    /// <inheritdoc cref="StoreComponents.HeldLeases"/>
     internal Func<int, long[]>? HeldLeases { get => _parts.HeldLeases; set => _parts.HeldLeases = value; }
 
     /// <summary>Returns a random number that is unique in practice.</summary>
-    internal long DrawNumber() => _node.DrawNumber();
+    internal long NextRandom() => _node.DrawNumber();
 
     /// <summary>Opens a data directory and starts its member. If only the directory is set, the store is a cluster with one member.</summary>
     /// <param name="options">The settings of the store.</param>
@@ -159,12 +159,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public static KeyValueStore Prepare(KeyValueStoreOptions options, bool opensOnDemand)
     {
         ArgumentNullException.ThrowIfNull(options);
-        string mistakes = string.Join(' ', options.Mistakes());
-        if (mistakes.Length > 0)
-            throw new RaftKvException(mistakes, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+        string errors = string.Join(' ', options.Validate());
+        if (errors.Length > 0)
+            throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         KeyValueStateMachine machine = new(KeyValueStateMachine.StoreOptions(options));
-        OpeningNode node = new(options, machine, opensOnDemand);
-        return new KeyValueStore(new StoreParts(node, machine, options) { CheckpointsOnClose = true }, options);
+        DeferredNode node = new(options, machine, opensOnDemand);
+        return new KeyValueStore(new StoreComponents(node, machine, options) { CheckpointsOnClose = true }, options);
     }
 
     /// <summary>Opens a store that <see cref="Prepare(KeyValueStoreOptions)"/> created. Does nothing if the store is already open.</summary>
@@ -181,13 +181,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(node);
         ArgumentNullException.ThrowIfNull(machine);
         ArgumentNullException.ThrowIfNull(options);
-        return new KeyValueStore(new StoreParts(new OpeningNode(options, machine, node), machine, options), options);
+        return new KeyValueStore(new StoreComponents(new DeferredNode(options, machine, node), machine, options), options);
     }
 
     /// <summary>Stores a value under a key.</summary>
     public ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        _caches.Due(key, value, options) is { } prefix
+        _cachePrefixes.FindUndeclared(key, value, options) is { } prefix
             ? DeclareCacheAndPutAsync(prefix, key, value, options, cancellationToken)
             : ProposePutAsync(key, value, options, cancellationToken);
 
@@ -202,39 +202,39 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The revision that this member has reached.</returns>
     /// <exception cref="RaftKvException">No leader responded in time, or the member has stopped.</exception>
-    [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<long> ReadBarrierAsync(CancellationToken cancellationToken = default)
     {
-        await FreshenAsync(ReadOptions.Default, cancellationToken).InPlace();
+        await PrepareReadAsync(ReadOptions.Default, cancellationToken).InPlace();
         return _machine.Signal.Revision;
     }
 
     /// <summary>Reads one key. Returns null if the key does not exist.</summary>
-    [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<KeyValue?> GetAsync(
         ReadOnlyMemory<byte> key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ReadOptions read = options ?? ReadOptions.Default;
-        if (read.Revision != 0)
+        ReadOptions readOptions = options ?? ReadOptions.Default;
+        if (readOptions.Revision != 0)
         {
-            RangeOptions one = new() { Serializable = read.Serializable, Revision = read.Revision };
-            RangeResult found = await RangeAsync(KeyRange.Single(key), one, cancellationToken).InPlace();
+            RangeOptions rangeOptions = new() { Serializable = readOptions.Serializable, Revision = readOptions.Revision };
+            RangeResult found = await RangeAsync(KeyRange.Single(key), rangeOptions, cancellationToken).InPlace();
             return found.Items.Count == 0 ? null : found.Items[0];
         }
         _rules.CheckKey(key);
-        ValueTask fresh = FreshenAsync(read, cancellationToken);
-        bool waits = !fresh.IsCompleted;
+        ValueTask barrier = PrepareReadAsync(readOptions, cancellationToken);
+        bool mustWait = !barrier.IsCompleted;
         // The caller may reuse the key's buffer after the call returns, so copy it. A short key is copied inline, which avoids an allocation.
-        ShortKey kept = default;
+        ShortKey keyCopy = default;
         int length = key.Length;
-        if (waits && length > ShortKey.BytesMax)
+        if (mustWait && length > ShortKey.BytesMax)
             key = key.ToArray();
         else
-            kept.Take(key.Span);
-        await fresh.InPlace();
-        if (waits && !_machine.FitsCache)
+            keyCopy.CopyFrom(key.Span);
+        await barrier.InPlace();
+        if (mustWait && !_machine.FitsCache)
             await new ReadThread(_node, cancellationToken);
-        return length > ShortKey.BytesMax ? _reader.Get(key.Span) : _reader.Get(kept[..length]);
+        return length > ShortKey.BytesMax ? _reader.Get(key.Span) : _reader.Get(keyCopy[..length]);
     }
 
     /// <summary>Reads one key, in UTF-8. Returns null if the key does not exist.</summary>
@@ -245,13 +245,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async ValueTask<RangeResult> RangeAsync(
         KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
-        RangeOptions read = options ?? RangeOptions.Default;
+        RangeOptions readOptions = options ?? RangeOptions.Default;
         _rules.CheckRange(range);
-        RequestRules.CheckOptions(read);
-        ValueTask fresh = FreshenAsync(read, cancellationToken);
-        bool isShort = range.IsSingle && read.Revision == 0 && _machine is { IsOpen: true, FitsCache: true };
-        await (isShort ? fresh : ReadThread.AfterAsync(fresh, _node, cancellationToken)).InPlace();
-        return _reader.Range(range, read);
+        RequestRules.CheckOptions(readOptions);
+        ValueTask barrier = PrepareReadAsync(readOptions, cancellationToken);
+        bool canReadInline = range.IsSingle && readOptions.Revision == 0 && _machine is { IsOpen: true, FitsCache: true };
+        await (canReadInline ? barrier : ReadThread.AfterAsync(barrier, _node, cancellationToken)).InPlace();
+        return _reader.Range(range, readOptions);
     }
 
     /// <summary>Opens a snapshot of a range, to read in parts of a given size. Later writes and compactions do not affect it.</summary>
@@ -261,14 +261,16 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <exception cref="InvalidRequestException">The options request a different order.</exception>
     public async ValueTask<RangeReader> OpenRangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
-        RangeOptions read = options ?? RangeOptions.Default;
+        RangeOptions readOptions = options ?? RangeOptions.Default;
         _rules.CheckRange(range);
-        RequestRules.CheckOptions(read);
-        if (read.IsSorted)
+        RequestRules.CheckOptions(readOptions);
+        if (readOptions.IsSorted)
+        {
             throw new InvalidRequestException(RequestError.Contradiction,
                 "OpenRangeAsync reads only in ascending key order. Use RangeAsync for other orders.");
-        await FreshenAsync(read, cancellationToken).InPlace();
-        return _reader.Use(store => new RangeReader(_reader, store, range, read));
+        }
+        await PrepareReadAsync(readOptions, cancellationToken).InPlace();
+        return _reader.Use(store => new RangeReader(_reader, store, range, readOptions));
     }
 
     /// <summary>Reads a range page by page. All pages are read at the same revision as the first.</summary>
@@ -276,27 +278,27 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async IAsyncEnumerable<KeyValue> EnumerateAsync(
         KeyRange range, RangeOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        RangeOptions read = options ?? RangeOptions.Default;
+        RangeOptions readOptions = options ?? RangeOptions.Default;
         _rules.CheckRange(range);
-        RequestRules.CheckPages(read);
+        RequestRules.CheckPagingOptions(readOptions);
         // Do not use InPlace here: the caller's code runs after an await in an iterator, and must not run on the library's threads.
-        await FreshenAsync(read, cancellationToken).ConfigureAwait(false);
-        long left = read.Limit == 0 ? long.MaxValue : read.Limit;
-        long revision = read.Revision;
-        for (KeyRange? rest = range; rest is not null && left > 0;)
+        await PrepareReadAsync(readOptions, cancellationToken).ConfigureAwait(false);
+        long remaining = readOptions.Limit == 0 ? long.MaxValue : readOptions.Limit;
+        long revision = readOptions.Revision;
+        for (KeyRange? unreadRange = range; unreadRange is not null && remaining > 0;)
         {
-            int size = read.IsBounded ? read.PageSize : (int)Math.Min(left, read.PageSize);
-            RangeResult page = _reader.Page(rest, revision, size, read.KeysOnly);
+            int size = readOptions.HasRevisionFilter ? readOptions.PageSize : (int)Math.Min(remaining, readOptions.PageSize);
+            RangeResult page = _reader.Page(unreadRange, revision, size, readOptions.KeysOnly);
             revision = revision <= 0 ? page.Revision : revision;
             foreach (KeyValue pair in page.Items)
             {
-                if (!read.Keeps(pair))
+                if (!readOptions.PassesFilter(pair))
                     continue;
                 yield return pair;
-                if (--left == 0)
+                if (--remaining == 0)
                     yield break;
             }
-            rest = page.More ? rest.After(page.Items[^1].Key) : null;
+            unreadRange = page.More ? unreadRange.After(page.Items[^1].Key) : null;
             cancellationToken.ThrowIfCancellationRequested();
         }
     }
@@ -304,10 +306,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Counts the keys of a range.</summary>
     public async ValueTask<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ReadOptions read = options ?? ReadOptions.Default;
+        ReadOptions readOptions = options ?? ReadOptions.Default;
         _rules.CheckRange(range);
-        await ReadThread.AfterAsync(FreshenAsync(read, cancellationToken), _node, cancellationToken).InPlace();
-        return _reader.Count(range, read.Revision);
+        await ReadThread.AfterAsync(PrepareReadAsync(readOptions, cancellationToken), _node, cancellationToken).InPlace();
+        return _reader.Count(range, readOptions.Revision);
     }
 
     /// <summary>Deletes all keys in a range, at one revision.</summary>
@@ -357,7 +359,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <exception cref="RaftKvException">This attempt failed, or a later write has reused the slot.</exception>
     [EditorBrowsable(EditorBrowsableState.Advanced)]
     public ValueTask<OperationResult?> WriteOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken = default) =>
-        _reader.RefuseDropped(operation, _proposer.RunOnceAsync(operation, id, cancellationToken));
+        _reader.ThrowIfDropped(operation, _proposer.RunOnceAsync(operation, id, cancellationToken));
 
     /// <summary>
     /// Revokes a lease like <see cref="ILeases.RevokeAsync"/>, and returns the revision. This is for servers that expose the store.
@@ -396,11 +398,11 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         if (!transaction.IsReadOnly)
             throw new InvalidRequestException(RequestError.Contradiction, "The transaction contains a write. Run it with TransactAsync.");
         if (serializable)
-            await FreshenAsync(new ReadOptions { Serializable = true }, cancellationToken).InPlace();
+            await PrepareReadAsync(new ReadOptions { Serializable = true }, cancellationToken).InPlace();
         else
-            await ReadThread.AfterAsync(FreshenAsync(ReadOptions.Default, cancellationToken), _node, cancellationToken).InPlace();
+            await ReadThread.AfterAsync(PrepareReadAsync(ReadOptions.Default, cancellationToken), _node, cancellationToken).InPlace();
         StoreResult result = _reader.Read(snapshot => OperationRunner.Read(snapshot, transaction, answerBytesMax, _reader.Index));
-        return result.Status == StoreStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.Accept(result).Operation!;
+        return result.Status == StoreStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.EnsureApplied(result).Operation!;
     }
 
     /// <inheritdoc cref="StoreProposer.CommitAsync"/>
@@ -430,7 +432,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Opens a set of watches that one task can follow together. With <see cref="WatchAsync"/>, each watch needs its own task.</summary>
     /// <exception cref="RaftKvException">The store is not open yet (<see cref="Prepare(KeyValueStoreOptions)"/>).</exception>
     public WatchSet OpenWatches() => _node.IsOpen
-        ? new WatchSet(Watches, _rules, _machine.Signal, _node.Time, _machine.Waiting)
+        ? new WatchSet(Watches, _rules, _machine.Signal, _node.Time, _machine.WaiterOptions)
         : throw _node.Status.StopReason!;
 
     /// <summary>
@@ -559,8 +561,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         Stream destination, bool serializable = false, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
-        await FreshenAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
-        using StoreCopy copy = await Task.Run(_beginCopy, cancellationToken).ConfigureAwait(false);
+        await PrepareReadAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
+        using StoreSnapshotCopy copy = await Task.Run(_beginCopy, cancellationToken).ConfigureAwait(false);
         long bytes = await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
         return new BackupResult { Revision = copy.Revision, Bytes = bytes };
     }
@@ -572,7 +574,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<StoreImage> OpenImageAsync(bool serializable = false, CancellationToken cancellationToken = default)
     {
-        await FreshenAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
+        await PrepareReadAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
         return _reader.OpenImage();
     }
 
@@ -621,47 +623,47 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask DisposeAsync() => new(_parts.CloseAsync());
 
     /// <inheritdoc cref="RaftNode.EndGrace"/>
-    internal void EndGrace() => _node.Member?.EndGrace();
+    internal void EndGracePeriod() => _node.Member?.EndGrace();
 
-    /// <inheritdoc cref="StoreParts.SnapshotObjectsAsync"/>
+    /// <inheritdoc cref="StoreComponents.SnapshotObjectsAsync"/>
     internal Task SnapshotObjectsAsync() => _parts.SnapshotObjectsAsync();
 
-    private ValueTask FreshenAsync(ReadOptions read, CancellationToken cancellationToken)
+    private ValueTask PrepareReadAsync(ReadOptions readOptions, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         ExpiryGate gate = _parts.Leases.Gate;
-        if (!read.Serializable)
+        if (!readOptions.Serializable)
             return gate.IsOpen ? _node.ReadBarrierAsync(cancellationToken) : gate.ReadBarrierAsync(cancellationToken);
-        return gate.DelaysLocalRead() ? gate.WaitIfAloneAsync(cancellationToken) : ValueTask.CompletedTask;
+        return gate.DelaysLocalRead() ? gate.WaitIfSoleVoterAsync(cancellationToken) : ValueTask.CompletedTask;
     }
 
     // Does not use InPlace: the caller's code runs after an await in an iterator, and must not run on the library's threads.
     private async IAsyncEnumerable<WatchBatch> WatchOnceOpenAsync(
         KeyRange range, WatchOptions watch, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await _node.DemandAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _node.OpenOnDemandAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         // Start at the revision at which the store opened, because other callers that waited for it may have written already.
-        WatchOptions since = watch.Since(_node.FirstRevision + 1);
-        await foreach (WatchBatch batch in WatchAsync(range, since, cancellationToken).ConfigureAwait(false))
+        WatchOptions fromOpening = watch.WithDefaultStart(_node.FirstRevision + 1);
+        await foreach (WatchBatch batch in WatchAsync(range, fromOpening, cancellationToken).ConfigureAwait(false))
             yield return batch;
     }
 
-    private ValueTask<TransactionResult> ProposeAsync(Operation transaction, CancellationToken cancellationToken) => _reader.RefuseDropped(
+    private ValueTask<TransactionResult> ProposeAsync(Operation transaction, CancellationToken cancellationToken) => _reader.ThrowIfDropped(
         transaction,
         transaction.HasTimeToLive
-            ? _parts.Expiring.RunAsync<TransactionResult>(transaction, cancellationToken)
+            ? _parts.ExpiringWrites.RunAsync<TransactionResult>(transaction, cancellationToken)
             : _proposer.RunAsync<TransactionResult>(transaction, cancellationToken));
 
     private async ValueTask<PutResult> DeclareCacheAndPutAsync(
         ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
-        CallDeadline deadline = _node.CallTimeout.Begin();
+        StoreCallDeadline deadline = _node.CallTimeout.Begin();
         try
         {
-            await DropOldValuesAsync(prefix, DeclaredCachePrefixes.Mark, token).InPlace();
-            _caches.Declared(prefix);
+            await DropOldValuesAsync(prefix, DeclaredCachePrefixes.EntryMarker, token).InPlace();
+            _cachePrefixes.MarkDeclared(prefix);
         }
-        catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)
+        catch (RaftKvException notActive) when (notActive.Error == RaftKvError.FormatNotActive)
         {
             // The next cache put retries the declaration.
         }
@@ -670,6 +672,6 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     private ValueTask<PutResult> ProposePutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token) => options?.TimeToLive is null
-        ? _proposer.RunAsync(PutCommand.Of(key, value, options), token)
-        : _parts.Expiring.RunAsync<PutResult>(Operation.Put(key, value, options), token);
+        ? _proposer.RunAsync(PutCommand.Rent(key, value, options), token)
+        : _parts.ExpiringWrites.RunAsync<PutResult>(Operation.Put(key, value, options), token);
 }

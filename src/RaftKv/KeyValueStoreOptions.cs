@@ -128,7 +128,8 @@ public sealed class KeyValueStoreOptions
     /// available to the runtime. Set a budget if your application needs more than the other half, or has several stores.
     /// </value>
     [Setting(
-        Min = BudgetBytesMin, OrZero = true, Flag = "memory-budget-bytes", Help = "the memory budget; 0 for three eighths of the container's limit")]
+        Min = BudgetBytesMin, AllowsZero = true, Flag = "memory-budget-bytes",
+        Help = "the memory budget; 0 for three eighths of the container's limit")]
     public long MemoryBudgetBytes { get; init; }
 
     /// <summary>The maximum memory for requests, messages and log entries. Beyond it, requests are rejected as busy.</summary>
@@ -164,7 +165,7 @@ public sealed class KeyValueStoreOptions
     /// Bytes in use in the store's file. Default 0, for no quota; otherwise at least 1 MiB. Use the same value on all members. Writes that are in
     /// flight when the limit is reached still succeed. The file can be larger temporarily, by the data written since the last checkpoint.
     /// </value>
-    [Setting(Min = StoreLimits.StoreBytesMin, OrZero = true)]
+    [Setting(Min = StoreLimits.StoreBytesMin, AllowsZero = true)]
     public long StoreBytesMax { get; init; }
 
     /// <summary>Whether the leader's alarms stay active until an operator clears them with <see cref="Housekeeping.StoreAlarms.EndAsync"/>.</summary>
@@ -190,7 +191,7 @@ public sealed class KeyValueStoreOptions
     /// Default 0, for no limit; otherwise at least one second. A revision may be kept one sixteenth longer, or more after members restart.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = StoreLimits.HistoryTicksMin, OrZero = true, Wanted = "at least a second")]
+    [Setting(Min = StoreLimits.HistoryTicksMin, AllowsZero = true, RangeText = "at least a second")]
     public TimeSpan HistoryTimeMax { get; init; }
 
     /// <summary>The minimum time between two compactions for <see cref="HistoryRevisionsMax"/> or <see cref="HistoryTimeMax"/>.</summary>
@@ -208,7 +209,7 @@ public sealed class KeyValueStoreOptions
     /// MiB when it got its first replicated object, or was first used by Orleans or FusionCache. Otherwise null means no limit.
     /// The default is at most half of <see cref="StoreBytesMax"/>, and that history is dropped before a write is rejected for lack of space.
     /// </value>
-    [Setting(Min = 1024 * 1024, OrZero = true)]
+    [Setting(Min = 1024 * 1024, AllowsZero = true)]
     public long? HistoryBytesMax { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.StopTimeout"/>
@@ -407,22 +408,22 @@ public sealed class KeyValueStoreOptions
     {
         long budget = Math.Max(BudgetBytesMin, MemoryBudgetBytes != 0 ? MemoryBudgetBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
         long nodeMin = MemoryMinimum.Bytes(RequestBytesMax, Members.Count - 1);
-        long node = Fit(MemoryBytesMax, NodeDefaults.MemoryBytesMax, Math.Max(budget / 8 * 3, nodeMin));
+        long nodeBytes = Fit(MemoryBytesMax, NodeDefaults.MemoryBytesMax, Math.Max(budget / 8 * 3, nodeMin));
         long cache = Fit(CacheBytes, CacheBytesDefault, budget / 4);
         long watches = Fit(WatchCacheBytes, WatchCacheBytesDefault, budget / 32);
         // The node never uses its whole share at once, so calls may overcommit: they get at least a third of the budget.
-        long calls = Math.Max(budget / 3, budget - Math.Min(node, budget) - Math.Min(cache, budget) - (2 * Math.Min(watches, budget)));
+        long callBytes = Math.Max(budget / 3, budget - Math.Min(nodeBytes, budget) - Math.Min(cache, budget) - (2 * Math.Min(watches, budget)));
         return new StoreMemory
         {
             BudgetBytes = budget,
-            NodeBytes = node,
+            NodeBytes = nodeBytes,
             CacheBytes = cache,
             WatchCacheBytes = watches,
-            RequestBytes = Math.Max(calls / 5 * 2, 2L * RequestBytesMax),
-            AnswerBytes = Math.Max(calls / 5 * 3, 4L * RequestBytesMax),
+            RequestBytes = Math.Max(callBytes / 5 * 2, 2L * RequestBytesMax),
+            AnswerBytes = Math.Max(callBytes / 5 * 3, 4L * RequestBytesMax),
         };
 
-        static long Fit(long bytes, long usual, long share) => bytes == usual ? Math.Min(bytes, share) : bytes;
+        static long Fit(long bytes, long defaultBytes, long share) => bytes == defaultBytes ? Math.Min(bytes, share) : bytes;
     }
 
     /// <summary>
@@ -435,7 +436,8 @@ public sealed class KeyValueStoreOptions
         : TimeProvider;
 
     /// <summary>Creates the node's options from these options.</summary>
-    internal RaftNodeOptions ForNode(int formatMax = MachineFormat.Newest) => SettingTable<KeyValueStoreOptions>.PassDown(this, new RaftNodeOptions
+    internal RaftNodeOptions ToNodeOptions(int formatMax = MachineFormat.Newest) => SettingTable<KeyValueStoreOptions>.CopyTo(
+        this, new RaftNodeOptions
     {
         PayloadBytesMax = RequestBytesMax,
         MemoryBytesMax = DivideMemory().NodeBytes,
@@ -446,11 +448,11 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>Validates the options without opening the store.</summary>
     /// <returns>One message for each error, with the names of the options. The list is empty if the options are valid.</returns>
-    public IReadOnlyList<string> FindMistakes() => [.. Mistakes(), .. ForNode().FindMistakes()];
+    public IReadOnlyList<string> FindMistakes() => [.. Validate(), .. ToNodeOptions().FindMistakes()];
 
     /// <summary>Returns one message for each invalid option of the key-value layer. The node validates its own options.</summary>
-    internal IEnumerable<string> Mistakes() => _configured.Mistakes.Concat(Backup?.Mistakes() ?? []).Concat(Restore?.Mistakes() ?? [])
-        .Concat(SettingTable<KeyValueStoreOptions>.Mistakes(this))
-        .Append(BackupKeys.Mistake(nameof(BackupEncryptionKey), BackupEncryptionKey))
-        .Append(BackupKeys.Mistake(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
+    internal IEnumerable<string> Validate() => _configured.Errors.Concat(Backup?.ValidationErrors() ?? []).Concat(Restore?.Validate() ?? [])
+        .Concat(SettingTable<KeyValueStoreOptions>.FindErrors(this))
+        .Append(BackupKeys.Validate(nameof(BackupEncryptionKey), BackupEncryptionKey))
+        .Append(BackupKeys.Validate(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
 }

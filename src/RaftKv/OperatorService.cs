@@ -14,7 +14,7 @@ namespace RaftKv;
 /// <param name="store">The store.</param>
 /// <param name="beginCopy">Opens a copy of the store for a backup.</param>
 /// <param name="storeOptions">The store's options, for its loggers.</param>
-internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> beginCopy, KeyValueStoreOptions storeOptions)
+internal sealed class OperatorService(KeyValueStore store, Func<StoreSnapshotCopy> beginCopy, KeyValueStoreOptions storeOptions)
 {
     private const int PageBytes = 256 * 1024;
 
@@ -38,9 +38,9 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
         {
             response = new OperatorResponse { Failure = new(failure.Message, failure.Error, failure.Outcome) };
         }
-        catch (Exception mistake) when (mistake is InvalidRequestException or CompactedException or FutureRevisionException)
+        catch (Exception invalid) when (invalid is InvalidRequestException or CompactedException or FutureRevisionException)
         {
-            response = new OperatorResponse { Failure = new(mistake.Message, RaftKvError.Unspecified, WriteOutcome.NotApplied) };
+            response = new OperatorResponse { Failure = new(invalid.Message, RaftKvError.Unspecified, WriteOutcome.NotApplied) };
         }
         catch (Storage.StorageException damage)
         {
@@ -127,8 +127,8 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
             case not null when request.IsAboutWork:
                 return new OperatorResponse { Work = ServeWorkAsync(request, stopping).GetAwaiter().GetResult() };
             default:
-                string unknown = $"Member {store.Status.NodeId} runs an older release, which does not know the operation {request.Operation}.";
-                throw new RaftKvException(unknown, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
+                string message = $"Member {store.Status.NodeId} runs an older release, which does not know the operation {request.Operation}.";
+                throw new RaftKvException(message, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
         }
     }
 
@@ -146,10 +146,10 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
     {
         if (!request.Serializable)
             Wait(store.ReadBarrierAsync(stopping));
-        using StoreCopy copy = beginCopy();
+        using StoreSnapshotCopy copy = beginCopy();
         Send(connection, new OperatorResponse { More = true, Count = copy.FileBytes });
         byte[] message = new byte[1 + PageBytes];
-        message[0] = OperatorResponse.PieceMark;
+        message[0] = OperatorResponse.ChunkMarker;
         foreach (ReadOnlyMemory<byte> piece in copy.Pieces(PageBytes))
         {
             piece.CopyTo(message.AsMemory(1));
@@ -172,7 +172,7 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
             : store.ReplicatedObjects.ReadLogAsync(name, stopping);
         using Stream text = opening.GetAwaiter().GetResult();
         byte[] message = new byte[1 + PageBytes];
-        message[0] = OperatorResponse.PieceMark;
+        message[0] = OperatorResponse.ChunkMarker;
         while (text.ReadAtLeast(message.AsSpan(1), PageBytes, throwOnEndOfStream: false) is > 0 and var count)
             connection.Send(message.AsSpan(0, 1 + count));
         return new OperatorResponse();

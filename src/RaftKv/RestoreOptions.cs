@@ -9,7 +9,7 @@ namespace RaftKv;
 public sealed record RestoreOptions
 {
     // A string rather than a list, so that record equality compares it by value.
-    private string? _unreadable;
+    private string? _bindingError;
 
     /// <summary>The backup folder or URL, which is not modified. Set either this or <see cref="Target"/>.</summary>
     [Setting(Flag = "restore-folder", Help = "a folder or bucket URL to restore into a new cluster; ignored once it has held a key")]
@@ -51,8 +51,8 @@ public sealed record RestoreOptions
         set
         {
             ConfiguredOptions configured = new();
-            Time = configured.Value(value, TimestampText.Parse, TimestampText.Wanted) ?? Time;
-            _unreadable = configured.Mistakes.FirstOrDefault();
+            Time = configured.Value(value, TimestampText.Parse, TimestampText.ExpectedFormat) ?? Time;
+            _bindingError = configured.Errors.FirstOrDefault();
         }
     }
 
@@ -62,15 +62,15 @@ public sealed record RestoreOptions
 
     internal BackupKeys ReadKeys() => new(EncryptionKey, PreviousEncryptionKey);
 
-    internal IEnumerable<string> Mistakes()
+    internal IEnumerable<string> Validate()
     {
         const string Setting = "Restore:Folder";
         string? path = BucketUrl.PathOrNull(Folder);
-        if ((_unreadable ?? BucketUrl.Mistake(Setting, Folder) ?? PathText.MistakeUnlessPresent(Setting, path)) is { } mistake)
-            yield return mistake;
+        if ((_bindingError ?? BucketUrl.Validate(Setting, Folder) ?? PathText.FindErrorUnlessExists(Setting, path)) is { } error)
+            yield return error;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Restore needs either a Folder or a Target.";
-        foreach (string outOfRange in SettingTable<RestoreOptions>.Mistakes(this, "Restore:"))
+        foreach (string outOfRange in SettingTable<RestoreOptions>.FindErrors(this, "Restore:"))
             yield return outOfRange;
         if (Revision != 0 && Time is not null)
             yield return "Restore:Revision and Restore:Time are both set. Set only one of them.";

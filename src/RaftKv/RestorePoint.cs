@@ -13,11 +13,11 @@ namespace RaftKv;
 /// </remarks>
 public sealed class RestorePoint
 {
-    private readonly BackupReader _place;
+    private readonly BackupReader _reader;
     private readonly RestorePlan _plan;
     private string? _contentWarning;
 
-    private RestorePoint(BackupReader place, RestorePlan plan) => (_place, _plan) = (place, plan);
+    private RestorePoint(BackupReader reader, RestorePlan plan) => (_reader, _plan) = (reader, plan);
 
     /// <summary>The revision of the state.</summary>
     public long Revision => _plan.Revision;
@@ -48,13 +48,13 @@ public sealed class RestorePoint
         RestoreOptions options, TimeProvider time, RestoreReporter? reporter, BackupKeys? keys, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(options);
-        if (string.Join(' ', options.Mistakes()) is { Length: > 0 } mistakes)
-            throw new RaftKvException(mistakes, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
-        BackupReader place = new(BackupReader.TargetOf(options.Folder, options.Target), time, reporter, cancellationToken)
+        if (string.Join(' ', options.Validate()) is { Length: > 0 } errors)
+            throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+        BackupReader reader = new(BackupReader.TargetOf(options.Folder, options.Target), time, reporter, cancellationToken)
         {
             Keys = keys ?? options.ReadKeys(),
         };
-        return new RestorePoint(place, new BackupCatalog(place).Choose(options, time.GetUtcNow()));
+        return new RestorePoint(reader, new BackupCatalog(reader).Choose(options, time.GetUtcNow()));
     }
 
     /// <summary>
@@ -77,18 +77,18 @@ public sealed class RestorePoint
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
-        return RestoredDirectory.Make(options, directory => Build(directory, options, revisionBump, progress));
+        return RestoredDirectory.Create(options, directory => Build(directory, options, revisionBump, progress));
     }
 
     /// <summary>Builds the member's store, and returns it open.</summary>
     internal MvccStore Build(IStorageDirectory directory, KeyValueStoreOptions options, long revisionBump, Action<long, long>? progress)
     {
-        long first = checked(_plan.Newest + revisionBump);
-        BackupReader place = _place.With(options.ReadBackupKeys());
-        StateBuilder builder = new(place, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
+        long firstRevision = checked(_plan.NewestRevision + revisionBump);
+        BackupReader reader = _reader.WithKeys(options.ReadBackupKeys());
+        RestoredStoreBuilder builder = new(reader, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
         MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
-        if (place.Reporter is null && builder.Warning is { } warning)
+        if (reader.Reporter is null && builder.Warning is { } warning)
             BackupLog.RestoreWarning(StoreLog.Of(options), options.NodeId, _contentWarning = warning);
-        return RestoredDirectory.Complete(store, options, revisionBump == 0 ? 0 : Math.Max(1, first - store.Revision));
+        return RestoredDirectory.Complete(store, options, revisionBump == 0 ? 0 : Math.Max(1, firstRevision - store.Revision));
     }
 }

@@ -12,7 +12,7 @@ internal struct ShortKey
     private byte _first;
 
     /// <summary>Copies the key. Does nothing if the key is too long.</summary>
-    public void Take(ReadOnlySpan<byte> key)
+    public void CopyFrom(ReadOnlySpan<byte> key)
     {
         if (key.Length <= BytesMax)
             key.CopyTo(this);

@@ -15,11 +15,11 @@ public static class StoreRecovery
     /// <summary>The default revision increase of <see cref="Restore"/>. It is chosen to exceed the number of writes after any backup.</summary>
     public const long RevisionBump = 1_000_000_000;
 
-    private const int PieceBytes = 1024 * 1024;
-    private const int EtcdMagicAt = 16;
+    private const int BufferBytes = 1024 * 1024;
+    private const int EtcdMagicOffset = 16;
 
     // A small cache is enough, because the store is opened only to read or update its metadata.
-    private static readonly MvccOptions Small = new() { CacheBytes = 1024 * 1024 };
+    private static readonly MvccOptions SmallCacheOptions = new() { CacheBytes = 1024 * 1024 };
 
     private static ReadOnlySpan<byte> EtcdMagic => [0xED, 0xDA, 0x0C, 0xED];
 
@@ -32,12 +32,12 @@ public static class StoreRecovery
     /// <returns>A description of the old and the new cluster.</returns>
     /// <exception cref="RaftKvException">The directory is unchanged. The message gives the reason.</exception>
     public static ForcedCluster ForceNewCluster(string dataDirectory, string newClusterId) =>
-        ClusterRecovery.ForceNewCluster(dataDirectory, newClusterId, Applied);
+        ClusterRecovery.ForceNewCluster(dataDirectory, newClusterId, ReadAppliedPosition);
 
     /// <summary>Turns the surviving member in a storage directory into a new single-member cluster. The caller disposes the directory.</summary>
     /// <inheritdoc cref="ForceNewCluster(string, string)"/>
     public static ForcedCluster ForceNewCluster(IStorageDirectory storage, string newClusterId) =>
-        ClusterRecovery.ForceNewCluster(storage, newClusterId, Applied);
+        ClusterRecovery.ForceNewCluster(storage, newClusterId, ReadAppliedPosition);
 
     /// <summary>Turns a surviving member into a new single-member cluster. Use this overload if the member has a separate log directory.</summary>
     /// <param name="options">The member's options. Only the locations of the data and the log are used.</param>
@@ -46,7 +46,7 @@ public static class StoreRecovery
     public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return ClusterRecovery.ForceNewCluster(options.ForNode(), newClusterId, Applied);
+        return ClusterRecovery.ForceNewCluster(options.ToNodeOptions(), newClusterId, ReadAppliedPosition);
     }
 
     /// <summary>
@@ -89,18 +89,18 @@ public static class StoreRecovery
                 backup.Position = start;
             }
             // After a failure, the directory keeps its bootstrap marker, so that a member cannot start in it with an empty store.
-            ClusterRecovery.Found(options.ForNode(), directory =>
+            ClusterRecovery.Found(options.ToNodeOptions(), directory =>
             {
                 using (DecryptingStream content = Decrypt())
                     Copy(content, directory);
-                using MvccStore store = RestoredDirectory.Complete(MvccStore.Open(directory, Small), options, revisionBump);
+                using MvccStore store = RestoredDirectory.Complete(MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
                 revision = store.Revision;
                 return Position(store);
             });
         }
         catch (InvalidDataException damage)
         {
-            throw BackupCatalog.Refusal($"The backup cannot be restored: {damage.Message}.", damage);
+            throw BackupCatalog.RestoreError($"The backup cannot be restored: {damage.Message}.", damage);
         }
         return revision;
     }
@@ -129,33 +129,33 @@ public static class StoreRecovery
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(fill);
-        FormerLog? former = null;
+        FormerLog? formerLog = null;
         // The member starts with this format active. If formats are held back, it must be one that the previous release can read.
         int format = options.ActivatesFormats ? MachineFormat.Newest : MachineFormat.Fifth;
         FoundedGroup group = new(default, [], directory =>
         {
             using StoreLoad load = new(directory, format);
-            (LogPosition known, Term term) = fill(load);
+            (LogPosition lastCommitted, Term term) = fill(load);
             load.Complete();
-            former = new FormerLog(term, load.Undecided);
-            return known;
+            formerLog = new FormerLog(term, load.UncommittedCommands);
+            return lastCommitted;
         })
         {
             Learners = learners,
-            Follows = () => former!,
+            Follows = () => formerLog!,
         };
-        ClusterRecovery.Found(options.ForNode(format), [group]);
+        ClusterRecovery.Found(options.ToNodeOptions(format), [group]);
     }
 
     // The copy is verified as a whole before it becomes the store.
     private static void Copy(Stream backup, IStorageDirectory directory)
     {
         using StoreImport copy = new(directory);
-        byte[] piece = new byte[PieceBytes];
+        byte[] buffer = new byte[BufferBytes];
         long offset = 0;
-        for (int read = backup.ReadAtLeast(piece, piece.Length, false); read > 0; read = backup.ReadAtLeast(piece, piece.Length, false))
+        for (int read = backup.ReadAtLeast(buffer, buffer.Length, false); read > 0; read = backup.ReadAtLeast(buffer, buffer.Length, false))
         {
-            if (offset == 0 && piece.AsSpan(EtcdMagicAt).StartsWith(EtcdMagic))
+            if (offset == 0 && buffer.AsSpan(EtcdMagicOffset).StartsWith(EtcdMagic))
             {
                 throw new RaftKvException(
                     "This is a snapshot in etcd's format (from raftkv snapshot save or etcdctl), not a backup from BackupAsync. "
@@ -163,15 +163,15 @@ public static class StoreRecovery
                     WriteOutcome.NotApplied)
                 { Error = RaftKvError.Storage };
             }
-            copy.Write(piece.AsSpan(0, read));
+            copy.Write(buffer.AsSpan(0, read));
             offset += read;
         }
         copy.Verify().Complete();
     }
 
-    private static LogPosition Applied(GroupId group, IStorageDirectory directory)
+    private static LogPosition ReadAppliedPosition(GroupId group, IStorageDirectory directory)
     {
-        using MvccStore store = MvccStore.Open(directory, Small);
+        using MvccStore store = MvccStore.Open(directory, SmallCacheOptions);
         return Position(store);
     }
 

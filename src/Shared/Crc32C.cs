@@ -17,7 +17,7 @@ internal static class Crc32C
     private const int LaneBytes = 512;
     private const int LaneWords = LaneBytes / sizeof(ulong);
 
-    private static readonly uint[] PastOneLane = BuildShift();
+    private static readonly uint[] LaneShiftTable = BuildShift();
 
     /// <summary>Computes the standard checksum.</summary>
     public static uint Compute(ReadOnlySpan<byte> data) => Compute(0, data);
@@ -53,21 +53,21 @@ internal static class Crc32C
         ReadOnlySpan<ulong> first = words[..LaneWords];
         ReadOnlySpan<ulong> second = words.Slice(LaneWords, LaneWords);
         ReadOnlySpan<ulong> third = words.Slice(2 * LaneWords, LaneWords);
-        uint next = 0;
-        uint last = 0;
+        uint secondCrc = 0;
+        uint thirdCrc = 0;
         for (int i = 0; i < first.Length && i < second.Length && i < third.Length; i++)
         {
             crc = TStep.Add(crc, first[i]);
-            next = TStep.Add(next, second[i]);
-            last = TStep.Add(last, third[i]);
+            secondCrc = TStep.Add(secondCrc, second[i]);
+            thirdCrc = TStep.Add(thirdCrc, third[i]);
         }
 
-        return Shift(Shift(crc) ^ next) ^ last;
+        return Shift(Shift(crc) ^ secondCrc) ^ thirdCrc;
     }
 
     private static uint Shift(uint crc) =>
-        PastOneLane[(byte)crc] ^ PastOneLane[256 + (byte)(crc >> 8)]
-        ^ PastOneLane[512 + (byte)(crc >> 16)] ^ PastOneLane[768 + (crc >> 24)];
+        LaneShiftTable[(byte)crc] ^ LaneShiftTable[256 + (byte)(crc >> 8)]
+        ^ LaneShiftTable[512 + (byte)(crc >> 16)] ^ LaneShiftTable[768 + (crc >> 24)];
 
     /// <summary>Builds the table that advances a CRC over one lane of zeros. It has 256 entries for each of the CRC's four bytes.</summary>
     private static uint[] BuildShift()

@@ -41,10 +41,10 @@ public sealed class DroppedValueTests(Homes homes)
         await using RaftKvClient client = TestClient.Connect(server.Address, time);
 
         Task read = client.GetAsync("a", new ReadOptions { Revision = 2 }).AsTask();
-        await server.WatchOpened.Task.WaitAsync(Until.Patience);
-        time.Advance(Until.Patience);
+        await server.WatchOpened.Task.WaitAsync(Until.WaitLimit);
+        time.Advance(Until.WaitLimit);
 
-        CompactedException refused = await Assert.ThrowsAsync<CompactedException>(() => read.WaitAsync(Until.Patience));
+        CompactedException refused = await Assert.ThrowsAsync<CompactedException>(() => read.WaitAsync(Until.WaitLimit));
         Assert.EndsWith("Read the current revision.", refused.Message, StringComparison.Ordinal);
     }
 
@@ -84,7 +84,7 @@ public sealed class DroppedValueTests(Homes homes)
     // A client declares the prefix with the first entry of a cache.
     private static async Task<long> PutCacheEntryAsync(IKeyValueStore store, string value)
     {
-        byte[] entry = [.. DeclaredCachePrefixes.Mark.Span, .. KeyRange.Bytes(value)];
+        byte[] entry = [.. DeclaredCachePrefixes.EntryMarker.Span, .. KeyRange.Bytes(value)];
         return (await store.PutAsync("hot/b"u8.ToArray(), entry, new PutOptions { CachePrefix = "hot/"u8.ToArray() })).Revision;
     }
 }

@@ -45,9 +45,9 @@ public sealed class FailureTests(Homes homes)
 
         Task writing = client.PutAsync("lost", "2").AsTask();
         await Until.True(async () => (await direct.GetAsync("lost"))!.ValueText == "2", "the write is applied");
-        time.Advance(Until.Patience);
+        time.Advance(Until.WaitLimit);
 
-        RaftKvException lost = await Assert.ThrowsAsync<RaftKvException>(() => writing.WaitAsync(Until.Patience));
+        RaftKvException lost = await Assert.ThrowsAsync<RaftKvException>(() => writing.WaitAsync(Until.WaitLimit));
         Assert.Equal((WriteOutcome.Unknown, RaftKvError.Timeout), (lost.Outcome, lost.Error));
         await using RaftKvClient both = TestClient.Connect($"{proxy.EndPoint},{live.Authority}", static options => options.ConnectTimeout = Short);
         for (int i = 0; i < 4; i++)
@@ -62,16 +62,16 @@ public sealed class FailureTests(Homes homes)
         await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, server.Port), seed: 1);
         await using RaftKvClient direct = TestClient.Connect(server.Url);
         await using RaftKvClient client = TestClient.Connect($"{proxy.EndPoint}");
-        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
         long first = (await direct.PutAsync("quiet", "1")).Revision;
         await using IAsyncEnumerator<WatchBatch> quiet =
-            client.WatchAsync(KeyRange.Single("quiet"), new WatchOptions { FromRevision = first }, patience.Token).GetAsyncEnumerator();
+            client.WatchAsync(KeyRange.Single("quiet"), new WatchOptions { FromRevision = first }, timeout.Token).GetAsyncEnumerator();
         await quiet.MoveNextAsync();
         await direct.PutAsync("other", "1");
         long last = (await direct.PutAsync("other", "2")).Revision;
         // Another watch of the stream shows when the server has told how far they are.
-        WatchOptions told = new() { FromRevision = first, ReportsProgress = true };
-        await client.WatchAsync(KeyRange.Single("nothing"), told, patience.Token).FirstAsync(batch => batch.Revision >= last);
+        WatchOptions reported = new() { FromRevision = first, ReportsProgress = true };
+        await client.WatchAsync(KeyRange.Single("nothing"), reported, timeout.Token).FirstAsync(batch => batch.Revision >= last);
 
         await direct.CompactAsync(last);
         proxy.Break();
@@ -132,7 +132,7 @@ public sealed class FailureTests(Homes homes)
         next = watch.MoveNextAsync();
         Task empty = client.WatchAsync(KeyRange.Between("b", "a"), new WatchOptions { FromRevision = 1 }).FirstAsync().AsTask();
         await client.DisposeAsync();
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => empty.WaitAsync(Until.Patience));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => empty.WaitAsync(Until.WaitLimit));
         await Assert.ThrowsAsync<ObjectDisposedException>(async () => await next);
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await client.PutAsync("closed", "2"));
         Assert.Equal((RaftKvError.Stopped, WriteOutcome.NotApplied), (refused.Error, refused.Outcome));
@@ -165,12 +165,12 @@ public sealed class FailureTests(Homes homes)
             EndPoints = "etcd://root%3A:p%40ss%3Aword@a,b:1,[::1]:5/?TLS=true&requesttimeout=00:00:03&TrustedCaFile=%2Fca%26.pem",
             ConnectTimeout = Short,
         };
-        RaftKvClientOptions read = ConnectionText.Resolve(given);
+        RaftKvClientOptions read = ConnectionStringParser.Resolve(given);
         Assert.Equal("https://a,https://b:1,https://[::1]:5", read.EndPoints);
         Assert.Equal(("root:", "p@ss:word", "/ca&.pem"), (read.User, read.Password, read.TrustedCaFile));
         Assert.Equal((TimeSpan.FromSeconds(3), Short), (read.RequestTimeout, read.ConnectTimeout));
         Assert.StartsWith("etcd://", given.EndPoints, StringComparison.Ordinal);
-        Assert.Equal("http://c:2379/", ConnectionText.Resolve(new RaftKvClientOptions { EndPoints = "ETCD://c" }).Check()[0].AbsoluteUri);
+        Assert.Equal("http://c:2379/", ConnectionStringParser.Resolve(new RaftKvClientOptions { EndPoints = "ETCD://c" }).Check()[0].AbsoluteUri);
     }
 
     [Theory]

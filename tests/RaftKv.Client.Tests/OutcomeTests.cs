@@ -86,8 +86,9 @@ public sealed class OutcomeTests(Homes homes)
         IPAddress other = IPAddress.Parse("127.0.0.2");
         using TcpListener listener = new(other, deaf.Address.Port);
         listener.Start();
-        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
-        using Socket socket = await Dialer.DialAsync([IPAddress.Loopback, IPAddress.Parse("127.0.0.3"), other], deaf.Address.Port, patience.Token);
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
+        using Socket socket = await ParallelSocketDialer.DialAsync(
+            [IPAddress.Loopback, IPAddress.Parse("127.0.0.3"), other], deaf.Address.Port, timeout.Token);
         Assert.Equal(listener.LocalEndpoint, socket.RemoteEndPoint);
     }
 }

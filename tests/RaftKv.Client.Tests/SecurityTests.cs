@@ -39,8 +39,8 @@ public sealed class SecurityTests
         Assert.Equal("1", (await client.GetAsync("a"))!.ValueText);
 
         // Fails at once: waiting would not help.
-        await using RaftKvClient stranger = new(new RaftKvClientOptions { EndPoints = server.Url, RequestTimeout = TimeSpan.FromHours(1) });
-        RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await stranger.PutAsync("a", "2"));
+        await using RaftKvClient outsider = new(new RaftKvClientOptions { EndPoints = server.Url, RequestTimeout = TimeSpan.FromHours(1) });
+        RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await outsider.PutAsync("a", "2"));
         Assert.Equal(WriteOutcome.NotApplied, refused.Outcome);
         Assert.StartsWith(server.Url, refused.Message, StringComparison.Ordinal);
     }
@@ -72,9 +72,9 @@ public sealed class SecurityTests
             handler.SslOptions.RemoteCertificateValidationCallback = (_, served, _, _) => served is not null;
             handler.SslOptions.ClientCertificates = shown is null ? null : [files.Load(shown)];
             using HttpClient http = new(handler) { DefaultRequestVersion = version, DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact };
-            using HttpResponseMessage answer = await http.GetAsync($"{server.Url}/version");
-            Assert.Equal(HttpStatusCode.Forbidden, answer.StatusCode);
-            Assert.StartsWith($"tls: the server refuses this client: {reason}", await answer.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+            using HttpResponseMessage response = await http.GetAsync($"{server.Url}/version");
+            Assert.Equal(HttpStatusCode.Forbidden, response.StatusCode);
+            Assert.StartsWith($"tls: the server refuses this client: {reason}", await response.Content.ReadAsStringAsync(), StringComparison.Ordinal);
         }
     }
 

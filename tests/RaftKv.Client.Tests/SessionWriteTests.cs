@@ -26,7 +26,7 @@ public sealed class SessionWriteTests(Homes homes)
     {
         string key = $"once/{bytes}";
 
-        PutResult put = await LoseAnswerAsync(key, client => client.PutAsync(KeyRange.Single(key).Start, new byte[bytes]));
+        PutResult put = await LoseResponseAsync(key, client => client.PutAsync(KeyRange.Single(key).Start, new byte[bytes]));
 
         KeyValue pair = (await (await homes.OpenAsync(Home.Server)).GetAsync(key))!;
         Assert.Equal((2, put.Revision), (pair.Version, pair.ModRevision));
@@ -35,10 +35,10 @@ public sealed class SessionWriteTests(Homes homes)
     [Fact]
     public async Task A_retried_delete_or_transaction_returns_its_original_result()
     {
-        DeleteResult deleted = await LoseAnswerAsync("once/gone", static client => client.DeleteAsync("once/gone"));
+        DeleteResult deleted = await LoseResponseAsync("once/gone", static client => client.DeleteAsync("once/gone"));
         Transaction swap = Transaction.When(Transactions.Compare.Version("once/swap").Equal(1))
             .Then(Operation.Put("once/swap", "new")).Else(Operation.Get("once/swap"));
-        TransactionResult swapped = await LoseAnswerAsync("once/swap", client => client.TransactAsync(swap));
+        TransactionResult swapped = await LoseResponseAsync("once/swap", client => client.TransactAsync(swap));
 
         Assert.Equal((1, true), (deleted.Deleted, swapped.Succeeded));
     }
@@ -46,7 +46,7 @@ public sealed class SessionWriteTests(Homes homes)
     [Fact]
     public async Task A_lost_response_that_was_too_large_to_cache_reports_the_write_as_applied()
     {
-        RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(() => LoseAnswerAsync(
+        RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(() => LoseResponseAsync(
             "once/large", static client => client.PutAsync("once/large", "new", new PutOptions { ReturnPrevious = true })));
 
         Assert.Equal((RaftKvError.AnswerTooLarge, WriteOutcome.Applied), (failed.Error, failed.Outcome));
@@ -122,7 +122,7 @@ public sealed class SessionWriteTests(Homes homes)
     public async Task A_write_retried_after_session_eviction_has_an_unknown_outcome_and_is_not_reapplied()
     {
         RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(
-            () => LoseAnswerAsync("once/doubt", static client => client.PutAsync("once/doubt", "new"), ForgetSessionsAsync));
+            () => LoseResponseAsync("once/doubt", static client => client.PutAsync("once/doubt", "new"), ForgetSessionsAsync));
 
         Assert.Equal(WriteOutcome.Unknown, failed.Outcome);
         // That client's session was forgotten too, which it does not notice.
@@ -142,7 +142,7 @@ public sealed class SessionWriteTests(Homes homes)
             await using RaftKvClient client = new(new RaftKvClientOptions
             {
                 EndPoints = string.Join(',', proxies.Select(static proxy => proxy.EndPoint)),
-                RequestTimeout = Until.Patience,
+                RequestTimeout = Until.WaitLimit,
             });
             int written = 0;
             await Task.WhenAll(Enumerable.Range(0, 50).Select(async _ =>
@@ -265,7 +265,7 @@ public sealed class SessionWriteTests(Homes homes)
             proxy.Faults = new ProxyFaults { StallsBack = true };
             stalled.SetResult(before);
         });
-        double last = await stalled.Task.WaitAsync(Until.Patience);
+        double last = await stalled.Task.WaitAsync(Until.WaitLimit);
         await Until.True(async () => await AppliedAsync() > last, "the write is applied");
         proxy.Break();
         proxy.Faults = ProxyFaults.None;
@@ -276,7 +276,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     // Puts 2,000 bytes under the key. Then the write is applied while no answer passes, and the connection breaks.
-    private async Task<T> LoseAnswerAsync<T>(string key, Func<RaftKvClient, ValueTask<T>> write, Func<Task>? meanwhile = null)
+    private async Task<T> LoseResponseAsync<T>(string key, Func<RaftKvClient, ValueTask<T>> write, Func<Task>? meanwhile = null)
     {
         IKeyValueStore direct = await homes.OpenAsync(Home.Server);
         await direct.PutAsync("once/direct", "");

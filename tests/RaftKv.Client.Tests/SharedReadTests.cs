@@ -12,18 +12,18 @@ public sealed class SharedReadTests
 
     private static readonly string[] Keys = [.. Enumerable.Range(0, Readers).Select(static reader => $"key {reader}")];
 
-    private TaskCompletionSource _answers = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private TaskCompletionSource _responses = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     [Fact]
     public async Task Reads_that_arrive_while_others_are_in_flight_are_batched()
     {
-        await using ScriptedKeys server = await ScriptedKeys.StartAsync(AnswerLaterAsync);
+        await using ScriptedKeys server = await ScriptedKeys.StartAsync(RespondLaterAsync);
         await using RaftKvClient client = TestClient.Connect(server.Address, new ManualTime());
         Task<KeyValue?>[] reads = ReadAll(client);
-        _answers.SetResult();
+        _responses.SetResult();
         Assert.Equal(Keys, (await Task.WhenAll(reads)).Select(static pair => pair!.ValueText));
         Assert.Equal(Keys.Order(), server.Requests.SelectMany(static keys => keys).Order());
-        Assert.InRange(server.Requests.Count, SharedReads.RequestsMax + 1, Readers / 4);
+        Assert.InRange(server.Requests.Count, ReadBatcher.RequestsMax + 1, Readers / 4);
 
         server.Requests.Clear();
         foreach (string key in Keys)
@@ -39,12 +39,12 @@ public sealed class SharedReadTests
         string wrong = Keys[^1];
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(async keys =>
         {
-            await _answers.Task;
+            await _responses.Task;
             return keys.Contains(wrong) ? new Status(code, reason) : Status.DefaultSuccess;
         });
         await using RaftKvClient client = TestClient.Connect(server.Address);
         Task<KeyValue?>[] reads = ReadAll(client);
-        _answers.SetResult();
+        _responses.SetResult();
         Assert.Equal(Keys[..^1], (await Task.WhenAll(reads[..^1])).Select(static pair => pair!.ValueText));
         Assert.Equal(error, (await Assert.ThrowsAsync<RaftKvException>(() => reads[^1])).Error);
     }
@@ -55,7 +55,7 @@ public sealed class SharedReadTests
         const int OperationsMax = 10;
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(async keys =>
         {
-            await _answers.Task;
+            await _responses.Task;
             return keys.Length > OperationsMax
                 ? new Status(StatusCode.InvalidArgument, "etcdserver: too many operations in txn request")
                 : Status.DefaultSuccess;
@@ -64,9 +64,9 @@ public sealed class SharedReadTests
         for (int round = 0; round < 10; round++)
         {
             server.Requests.Clear();
-            _answers = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _responses = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             Task<KeyValue?>[] reads = ReadAll(client);
-            _answers.SetResult();
+            _responses.SetResult();
             Assert.Equal(Keys, (await Task.WhenAll(reads)).Select(static pair => pair!.ValueText));
         }
         Assert.InRange(server.Requests.Max(static keys => keys.Length), 2, OperationsMax);
@@ -75,7 +75,7 @@ public sealed class SharedReadTests
     [Fact]
     public async Task Cancelling_one_read_does_not_cancel_the_other_reads_of_its_batch()
     {
-        await using ScriptedKeys server = await ScriptedKeys.StartAsync(AnswerLaterAsync);
+        await using ScriptedKeys server = await ScriptedKeys.StartAsync(RespondLaterAsync);
         await using RaftKvClient client = TestClient.Connect(server.Address, new ManualTime());
         using CancellationTokenSource enough = new();
         Task<KeyValue?> alone = client.GetAsync("alone", cancellationToken: enough.Token).AsTask();
@@ -84,7 +84,7 @@ public sealed class SharedReadTests
         await enough.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => alone);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => together);
-        _answers.SetResult();
+        _responses.SetResult();
         Assert.Equal(Keys, (await Task.WhenAll(reads)).Select(static pair => pair!.ValueText));
     }
 
@@ -92,25 +92,25 @@ public sealed class SharedReadTests
     public async Task Stalled_requests_do_not_block_other_reads()
     {
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(
-            keys => keys.Contains("stuck") ? AnswerLaterAsync(keys) : Task.FromResult(Status.DefaultSuccess));
+            keys => keys.Contains("stuck") ? RespondLaterAsync(keys) : Task.FromResult(Status.DefaultSuccess));
         ManualTime time = new();
         await using RaftKvClient client = TestClient.Connect(server.Address, time);
-        Task<KeyValue?>[] stuck = [.. Enumerable.Range(0, SharedReads.RequestsMax).Select(_ => client.GetAsync("stuck").AsTask())];
+        Task<KeyValue?>[] stuck = [.. Enumerable.Range(0, ReadBatcher.RequestsMax).Select(_ => client.GetAsync("stuck").AsTask())];
         Task<KeyValue?> first = client.GetAsync("first").AsTask();
 
         time.Advance(TimeSpan.FromSeconds(1));
-        await Task.WhenAll(first, client.GetAsync("next").AsTask()).WaitAsync(Until.Patience);
+        await Task.WhenAll(first, client.GetAsync("next").AsTask()).WaitAsync(Until.WaitLimit);
 
         Assert.DoesNotContain(stuck, static read => read.IsCompleted);
-        _answers.SetResult();
+        _responses.SetResult();
         await Task.WhenAll(stuck);
     }
 
     private static Task<KeyValue?>[] ReadAll(RaftKvClient client) => [.. Keys.Select(key => client.GetAsync(key).AsTask())];
 
-    private async Task<Status> AnswerLaterAsync(string[] keys)
+    private async Task<Status> RespondLaterAsync(string[] keys)
     {
-        await _answers.Task;
+        await _responses.Task;
         return Status.DefaultSuccess;
     }
 }

@@ -12,7 +12,7 @@ public sealed class WatchTests(Homes homes)
     public async Task A_watch_delivers_each_change_once_and_does_not_split_transactions(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
-        IAsyncEnumerable<WatchBatch> asked = store.WatchAsync(KeyRange.Prefix("watch/"), new WatchOptions { IncludePrevious = true });
+        IAsyncEnumerable<WatchBatch> requested = store.WatchAsync(KeyRange.Prefix("watch/"), new WatchOptions { IncludePrevious = true });
         long first = (await store.PutAsync("watch/a", "1")).Revision;
         await store.TransactAsync(Transaction.Always(Operation.Put("watch/b", "2"), Operation.Delete("watch/a")));
         await store.PutAsync("elsewhere", "");
@@ -22,7 +22,7 @@ public sealed class WatchTests(Homes homes)
         [
             $"{first} Put watch/a=1", $"{first + 1} Put watch/b=2", $"{first + 1} Delete watch/a was 1", $"{first + 3} Put watch/b=3 was 2",
         ];
-        Assert.Equal(expected, await TakeAsync(asked, 4));
+        Assert.Equal(expected, await TakeAsync(requested, 4));
         Assert.Equal(expected, await TakeAsync(store.WatchAsync(
             KeyRange.Prefix("watch/"), new WatchOptions { FromRevision = first, IncludePrevious = true }), 4));
         Assert.Equal(expected[2..3], await TakeAsync(store.WatchAsync(
@@ -48,9 +48,9 @@ public sealed class WatchTests(Homes homes)
         IKeyValueStore store = await homes.OpenAsync(home);
         long before = (await store.PutAsync("progress/a", "1")).Revision;
         WatchOptions watch = new() { FromRevision = before + 1, ReportsProgress = true };
-        Task<long> told = FirstAsync();
+        Task<long> reported = FirstAsync();
         long after = (await store.PutAsync("elsewhere", "")).Revision;
-        Assert.InRange(await told, before, after);
+        Assert.InRange(await reported, before, after);
 
         async Task<long> FirstAsync()
         {

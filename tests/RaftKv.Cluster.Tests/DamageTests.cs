@@ -133,7 +133,7 @@ public sealed class DamageTests
     }
 
     // The place of a key behind a place: records that a later one has superseded are of no use to anybody.
-    private static int EntryAfter(byte[] log, int place) => place + log.AsSpan(place).IndexOf("key-"u8);
+    private static int EntryAfter(byte[] log, int location) => location + log.AsSpan(location).IndexOf("key-"u8);
 
     private static async Task RefusesToStartAsync(TemporaryFolder folder, string file)
     {

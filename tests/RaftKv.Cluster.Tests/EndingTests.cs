@@ -8,7 +8,7 @@ namespace RaftKv.Cluster.Tests;
 [Long]
 public sealed class EndingTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(3);
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
@@ -26,7 +26,7 @@ public sealed class EndingTests
 
             using (Process kill = Process.Start("sh", ["-c", $"kill {signal} {job.Id}"]))
                 await kill.WaitForExitAsync(Cancel);
-            await job.WaitForExitAsync(Cancel).WaitAsync(Patience, Cancel);
+            await job.WaitForExitAsync(Cancel).WaitAsync(WaitLimit, Cancel);
         }
         finally
         {
@@ -66,7 +66,7 @@ public sealed class EndingTests
     {
         string id = Path.GetFileName(directory)["node-".Length..];
         using CancellationTokenSource deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancel);
-        deadline.CancelAfter(Patience);
+        deadline.CancelAfter(WaitLimit);
         while (true)
         {
             await using NodeProcess node = NodeProcess.Start(

@@ -13,8 +13,8 @@ public sealed class LoopTests
         int rounds = Seeds.Rounds(8);
 
         // More than the job gives itself: as much for each round, and for what comes before and after them.
-        TimeSpan patience = TimeSpan.FromMinutes(5 * (rounds + 3));
-        SampleProgram.Outcome run = await SampleProgram.RunAsync(patience, ["loop", "--rounds", $"{rounds}", "--seed", seed]);
+        TimeSpan timeout = TimeSpan.FromMinutes(5 * (rounds + 3));
+        SampleProgram.Outcome run = await SampleProgram.RunAsync(timeout, ["loop", "--rounds", $"{rounds}", "--seed", seed]);
 
         Assert.True(run.ExitCode == 0, run.Output + run.Errors);
         Assert.Contains($"{rounds} rounds, seed {seed}: ", run.Output, StringComparison.Ordinal);

@@ -4,13 +4,13 @@ namespace RaftKv.Cluster.Tests;
 public sealed class MainJobTests
 {
     // More than the job gives itself.
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(20);
 
     [Long]
     [Fact]
     public async Task The_main_job_passes_every_check_after_killing_the_leader()
     {
-        SampleProgram.Outcome run = await SampleProgram.RunAsync(Patience, ["--keys", "2000", "--seed", "7"]);
+        SampleProgram.Outcome run = await SampleProgram.RunAsync(WaitLimit, ["--keys", "2000", "--seed", "7"]);
 
         Assert.True(run.ExitCode == 0, run.Output + run.Errors);
         Assert.Contains("Every check held (seed 7).", run.Output, StringComparison.Ordinal);

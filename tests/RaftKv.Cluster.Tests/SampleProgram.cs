@@ -12,7 +12,7 @@ internal static class SampleProgram
     public static Task<Outcome> RunAsync(params string[] arguments) => RunAsync(TimeSpan.FromMinutes(5), arguments);
 
     /// <summary>Runs the program, which may take as long as is said, and returns what it wrote and how it ended.</summary>
-    public static async Task<Outcome> RunAsync(TimeSpan patience, string[] arguments)
+    public static async Task<Outcome> RunAsync(TimeSpan timeout, string[] arguments)
     {
         ProcessStartInfo start = new(Path, arguments)
         {
@@ -26,13 +26,13 @@ internal static class SampleProgram
         Task<string> errors = process.StandardError.ReadToEndAsync();
         try
         {
-            await process.WaitForExitAsync(TestContext.Current.CancellationToken).WaitAsync(patience);
+            await process.WaitForExitAsync(TestContext.Current.CancellationToken).WaitAsync(timeout);
             return new Outcome(process.ExitCode, await output, await errors);
         }
         catch (TimeoutException)
         {
             process.Kill(entireProcessTree: true);
-            throw new TimeoutException($"The program did not end within {patience}: {await output}{await errors}");
+            throw new TimeoutException($"The program did not end within {timeout}: {await output}{await errors}");
         }
         finally
         {

@@ -87,10 +87,10 @@ internal sealed class Shell : IAsyncDisposable
         if (!_process.HasExited)
             _process.Kill(entireProcessTree: true);
         await _process.WaitForExitAsync();
-        List<string> told = [await _errors];
+        List<string> reported = [await _errors];
         foreach (string file in Directory.GetFiles(_folder, "*.log").Order(StringComparer.Ordinal))
-            told.Add($"{Path.GetFileName(file)}:\n{string.Join('\n', (await File.ReadAllLinesAsync(file)).TakeLast(30))}");
-        return string.Join('\n', told);
+            reported.Add($"{Path.GetFileName(file)}:\n{string.Join('\n', (await File.ReadAllLinesAsync(file)).TakeLast(30))}");
+        return string.Join('\n', reported);
     }
 
     public async ValueTask DisposeAsync()

@@ -34,7 +34,7 @@ public sealed class StuckPeerTests
 
     // How long one write may take, however busy the machine is.
     private static readonly TimeSpan WriteTime = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(5);
 
     private readonly IReadOnlyList<IPEndPoint> _addresses = FreePorts.Pick(3);
 
@@ -60,19 +60,19 @@ public sealed class StuckPeerTests
         await Parallel.ForAsync(1, Writes, new ParallelOptions { MaxDegreeOfParallelism = Writers, CancellationToken = Cancel }, async (number, _) =>
         {
             await WriteAsync(leader, number);
-            Look(leaders);
-            Look(followers);
+            Inspect(leaders);
+            Inspect(followers);
         });
 
         Assert.Equal((Role.Leader, term), (leader.Status.Role, leader.Status.Term));
         Assert.True(BytesInSockets() > 0, "nothing waits in a socket for the process that stands still");
-        Assert.True(Look(leaders)["peers"] > 0, "nothing waits for its socket");
+        Assert.True(Inspect(leaders)["peers"] > 0, "nothing waits for its socket");
         await UntilAsync(() => Task.FromResult(follower.Status.Revision >= leader.Status.Revision), "the healthy follower has everything");
         Assert.Equal(leader.Hash(), follower.Hash());
 
         await process.SignalAsync("CONT");
         await UntilAsync(async () => await IsEqualAsync(leader, stuck), "the process has everything that it missed");
-        await UntilAsync(() => Task.FromResult(Look(leaders)["peers"] == 0), "what waited for the socket is sent");
+        await UntilAsync(() => Task.FromResult(Inspect(leaders)["peers"] == 0), "what waited for the socket is sent");
     }
 
     private Task<KeyValueStore> OpenAsync(int id, TemporaryFolder folder) => KeyValueStore.OpenAsync(
@@ -136,10 +136,10 @@ public sealed class StuckPeerTests
         }, "a write is taken");
     }
 
-    private static IReadOnlyDictionary<string, long> Look(MemoryWatch watch)
+    private static IReadOnlyDictionary<string, long> Inspect(MemoryWatch watch)
     {
         lock (watch)
-            return watch.Look();
+            return watch.Inspect();
     }
 
     private static async Task<bool> IsEqualAsync(KeyValueStore store, ControlClient other)
@@ -165,7 +165,7 @@ public sealed class StuckPeerTests
     private static async Task UntilAsync(Func<Task<bool>> condition, string what)
     {
         using CancellationTokenSource deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancel);
-        deadline.CancelAfter(Patience);
+        deadline.CancelAfter(WaitLimit);
         try
         {
             while (!await condition())
@@ -173,7 +173,7 @@ public sealed class StuckPeerTests
         }
         catch (OperationCanceledException) when (!Cancel.IsCancellationRequested)
         {
-            Assert.Fail($"Waited {Patience} in vain until {what}.");
+            Assert.Fail($"Waited {WaitLimit} in vain until {what}.");
         }
     }
 }

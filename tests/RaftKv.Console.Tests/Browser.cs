@@ -5,7 +5,7 @@ namespace RaftKv.WebConsole.Tests;
 /// <summary>Debian's Chromium, or another one that is installed; none is downloaded.</summary>
 internal sealed class Browser(IPlaywright playwright, IBrowser browser) : IAsyncDisposable
 {
-    private const float PatienceMilliseconds = 120_000;
+    private const float WaitLimitMs = 120_000;
 
     private static readonly string[] Names = ["chromium", "chromium-browser", "google-chrome"];
 
@@ -17,8 +17,8 @@ internal sealed class Browser(IPlaywright playwright, IBrowser browser) : IAsync
             .SelectMany(folder => Names.Select(name => Path.Combine(folder, name))).FirstOrDefault(File.Exists);
         Assert.SkipWhen(program is null, "No Chromium is installed; Debian's package is called chromium.");
         IPlaywright playwright = await Playwright.CreateAsync();
-        Assertions.SetDefaultExpectTimeout(PatienceMilliseconds);
-        return new Browser(playwright, await playwright.Chromium.LaunchAsync(new() { ExecutablePath = program, Timeout = PatienceMilliseconds }));
+        Assertions.SetDefaultExpectTimeout(WaitLimitMs);
+        return new Browser(playwright, await playwright.Chromium.LaunchAsync(new() { ExecutablePath = program, Timeout = WaitLimitMs }));
     }
 
     public async Task<IPage> NewPageAsync(int width, int height, bool isDark = false)
@@ -29,7 +29,7 @@ internal sealed class Browser(IPlaywright playwright, IBrowser browser) : IAsync
             ColorScheme = isDark ? ColorScheme.Dark : ColorScheme.Light,
             Locale = "en-GB",
         });
-        page.SetDefaultTimeout(PatienceMilliseconds);
+        page.SetDefaultTimeout(WaitLimitMs);
         return page;
     }
 

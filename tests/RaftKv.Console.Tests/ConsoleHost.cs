@@ -68,14 +68,14 @@ internal sealed class ConsoleHost : IAsyncDisposable
         (await Client.GetFromJsonAsync<JsonNode>(path, TestContext.Current.CancellationToken))!;
 
     /// <summary>Sends an order as a program does, and gives back what came of it.</summary>
-    public async Task<(HttpStatusCode Status, JsonNode Answer)> PostAsync(string path, object order, params (string Name, string Value)[] headers)
+    public async Task<(HttpStatusCode Status, JsonNode Response)> PostAsync(string path, object order, params (string Name, string Value)[] headers)
     {
         using HttpRequestMessage request = new(HttpMethod.Post, path) { Content = JsonContent.Create(order, options: JsonSerializerOptions.Web) };
         request.Headers.Add(ConsoleGateHeader, "1");
         foreach ((string name, string value) in headers)
             request.Headers.Add(name, value);
-        using HttpResponseMessage answer = await Client.SendAsync(request, TestContext.Current.CancellationToken);
-        return (answer.StatusCode, (await answer.Content.ReadFromJsonAsync<JsonNode>(TestContext.Current.CancellationToken))!);
+        using HttpResponseMessage response = await Client.SendAsync(request, TestContext.Current.CancellationToken);
+        return (response.StatusCode, (await response.Content.ReadFromJsonAsync<JsonNode>(TestContext.Current.CancellationToken))!);
     }
 
     public async ValueTask DisposeAsync()

@@ -16,9 +16,9 @@ public sealed class GateTests
 
         foreach (string order in Orders)
         {
-            (HttpStatusCode status, JsonNode answer) = await host.PostAsync($"api/{order}", new { key = "YQ", revision = 2, member = 1 });
+            (HttpStatusCode status, JsonNode response) = await host.PostAsync($"api/{order}", new { key = "YQ", revision = 2, member = 1 });
             Assert.Equal(HttpStatusCode.Forbidden, status);
-            Assert.Contains("AllowsWrites", (string?)answer["error"], StringComparison.Ordinal);
+            Assert.Contains("AllowsWrites", (string?)response["error"], StringComparison.Ordinal);
         }
 
         Assert.False((bool)(await host.GetAsync("api/status"))["mayWrite"]!);
@@ -63,9 +63,9 @@ public sealed class GateTests
         await using ConsoleHost host = await ConsoleHost.StartAsync(static options => options.AllowsWrites = true);
         using StringContent order = new("""{"key":"YQ","text":"1","revision":0}""");
 
-        using HttpResponseMessage answer = await host.Client.PostAsync("api/key", order, TestContext.Current.CancellationToken);
+        using HttpResponseMessage response = await host.Client.PostAsync("api/key", order, TestContext.Current.CancellationToken);
 
-        Assert.Equal(HttpStatusCode.Forbidden, answer.StatusCode);
+        Assert.Equal(HttpStatusCode.Forbidden, response.StatusCode);
         Assert.Null(await host.Store.GetAsync("a"));
     }
 
@@ -98,10 +98,10 @@ public sealed class GateTests
         using HttpRequestMessage request = new(HttpMethod.Post, $"api/{path}") { Content = new StringContent(order) };
         request.Headers.Add("X-RaftKv-Console", "1");
 
-        using HttpResponseMessage answer = await host.Client.SendAsync(request, TestContext.Current.CancellationToken);
+        using HttpResponseMessage response = await host.Client.SendAsync(request, TestContext.Current.CancellationToken);
 
-        Assert.Equal(HttpStatusCode.BadRequest, answer.StatusCode);
-        string text = await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken);
+        Assert.Equal(HttpStatusCode.BadRequest, response.StatusCode);
+        string text = await response.Content.ReadAsStringAsync(TestContext.Current.CancellationToken);
         Assert.True(((string?)JsonNode.Parse(text)!["error"])!.Length > 10, text);
     }
 }

@@ -9,9 +9,9 @@ public sealed class HashCoverageTests
     public void Each_member_that_was_not_compared_has_a_reason()
     {
         ListedMember[] members = [new(1, "1", true), new(2, "2", true), new(3, "3", true)];
-        MemberFacts[] answers = [new() { Id = 1, Revision = 9, CompactedRevision = 8, Hash = new(8, 9, 1) }, new() { Id = 2, Revision = 5 }];
-        ClusterFacts hashed = new() { Members = members, Answers = answers };
-        ClusterFacts latest = new() { Members = members, Answers = [.. answers, new() { Id = 3 }] };
+        MemberFacts[] responses = [new() { Id = 1, Revision = 9, CompactedRevision = 8, Hash = new(8, 9, 1) }, new() { Id = 2, Revision = 5 }];
+        ClusterFacts hashed = new() { Members = members, Answers = responses };
+        ClusterFacts latest = new() { Members = members, Answers = [.. responses, new() { Id = 3 }] };
 
         Assert.Equal(
             [
@@ -19,7 +19,7 @@ public sealed class HashCoverageTests
                 ("3", "it did not respond when the hashes were taken"),
             ],
             HashCoverage.NotCompared(hashed, latest));
-        answers[1].Hash = answers[0].Hash;
+        responses[1].Hash = responses[0].Hash;
         Assert.Equal("3", Assert.Single(HashCoverage.NotCompared(hashed, latest)).Member);
     }
 }

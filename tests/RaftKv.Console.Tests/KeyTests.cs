@@ -87,12 +87,12 @@ public sealed class KeyTests
         long read = (long)(await host.GetAsync("api/key?key=colour"))["modRevision"]!;
         await host.Store.PutAsync("colour", "green");
 
-        (HttpStatusCode status, JsonNode answer) = await host.PostAsync("api/key", new { key, text = "blue", revision = read });
+        (HttpStatusCode status, JsonNode response) = await host.PostAsync("api/key", new { key, text = "blue", revision = read });
         (HttpStatusCode deletion, _) = await host.PostAsync("api/key", new { key, revision = read });
         (HttpStatusCode creation, _) = await host.PostAsync("api/key", new { key, text = "blue", revision = 0 });
 
         Assert.Equal([HttpStatusCode.Conflict, HttpStatusCode.Conflict, HttpStatusCode.Conflict], [status, deletion, creation]);
-        Assert.Contains("changed or deleted", (string?)answer["error"], StringComparison.Ordinal);
+        Assert.Contains("changed or deleted", (string?)response["error"], StringComparison.Ordinal);
         Assert.Equal("green", (await host.Store.GetAsync("colour"))?.ValueText);
     }
 

@@ -78,11 +78,11 @@ public sealed class OperatorTests
         await Until.True(() => first.Store.Status.Health is { Absent.Count: 1 }, "member 3 is missed");
 
         JsonNode missed = (await first.GetAsync("api/status"))["members"]![2]!;
-        (HttpStatusCode status, JsonNode answer) = await first.PostAsync("api/transfer", new { member = "3" });
+        (HttpStatusCode status, JsonNode response) = await first.PostAsync("api/transfer", new { member = "3" });
 
         Assert.Equal(("2", Environment.ProcessId), ((string?)instance!["member"], (int)instance["process"]!));
         Assert.Equal((false, false), ((bool)missed["isActive"]!, (bool)missed["mayLead"]!));
-        Assert.Equal((HttpStatusCode.Conflict, "Member 3 is unreachable, so it cannot become the leader."), (status, (string?)answer["error"]));
+        Assert.Equal((HttpStatusCode.Conflict, "Member 3 is unreachable, so it cannot become the leader."), (status, (string?)response["error"]));
     }
 
     [Fact]
@@ -91,18 +91,18 @@ public sealed class OperatorTests
         await using ConsoleHost host = await ConsoleHost.StartAsync();
         await using LockHandle held = await host.Store.Locks.AcquireAsync("jobs/report", LongLease);
         Task<LockHandle> waiting = host.Store.Locks.AcquireAsync("jobs/report", LongLease).AsTask();
-        JsonArray places = new();
+        JsonArray locations = new();
         await Until.True(
             async () =>
             {
-                JsonNode answer = await host.GetAsync("api/leases");
-                places = answer["lines"]!.AsArray().SingleOrDefault()?["places"]!.AsArray() ?? new JsonArray();
-                return places.Count == 2;
+                JsonNode response = await host.GetAsync("api/leases");
+                locations = response["lines"]!.AsArray().SingleOrDefault()?["places"]!.AsArray() ?? new JsonArray();
+                return locations.Count == 2;
             },
             "both stand in the line");
 
-        Assert.Equal([true, false], places.Select(place => (bool)place!["holds"]!));
-        Assert.Equal(held.FencingToken, (long)places[0]!["fencingToken"]!);
+        Assert.Equal([true, false], locations.Select(location => (bool)location!["holds"]!));
+        Assert.Equal(held.FencingToken, (long)locations[0]!["fencingToken"]!);
         await held.DisposeAsync();
         await (await waiting).DisposeAsync();
     }
@@ -115,12 +115,12 @@ public sealed class OperatorTests
         using HttpRequestMessage request = new(HttpMethod.Post, "api/backup");
         request.Headers.Add("Origin", host.Address.GetLeftPart(UriPartial.Authority));
 
-        using HttpResponseMessage answer = await host.Client.SendAsync(request, TestContext.Current.CancellationToken);
+        using HttpResponseMessage response = await host.Client.SendAsync(request, TestContext.Current.CancellationToken);
 
-        Assert.Equal("attachment", answer.Content.Headers.ContentDisposition?.DispositionType);
+        Assert.Equal("attachment", response.Content.Headers.ContentDisposition?.DispositionType);
         using TemporaryFolder folder = new();
-        KeyValueStoreOptions options = new() { DataDirectory = Path.Combine(folder.Path, "restored"), RequestTimeout = Until.Patience };
-        StoreRecovery.Restore(options, await answer.Content.ReadAsStreamAsync(TestContext.Current.CancellationToken));
+        KeyValueStoreOptions options = new() { DataDirectory = Path.Combine(folder.Path, "restored"), RequestTimeout = Until.WaitLimit };
+        StoreRecovery.Restore(options, await response.Content.ReadAsStreamAsync(TestContext.Current.CancellationToken));
         await using KeyValueStore restored = await KeyValueStore.OpenAsync(options, TestContext.Current.CancellationToken);
         Assert.Equal("yes", (await restored.GetAsync("kept"))?.ValueText);
     }
@@ -134,10 +134,10 @@ public sealed class OperatorTests
         await using ConsoleHost second = hosts[1];
         await first.Store.PutAsync("k", "v");
 
-        (HttpStatusCode status, JsonNode answer) = await first.PostAsync("api/remove", new { member = 2 });
+        (HttpStatusCode status, JsonNode response) = await first.PostAsync("api/remove", new { member = 2 });
 
-        Assert.Equal((HttpStatusCode.Conflict, true), (status, (bool)answer["mayBeForced"]!));
-        Assert.Contains("unhealthy cluster: with member 3 unreachable", (string?)answer["error"], StringComparison.Ordinal);
+        Assert.Equal((HttpStatusCode.Conflict, true), (status, (bool)response["mayBeForced"]!));
+        Assert.Contains("unhealthy cluster: with member 3 unreachable", (string?)response["error"], StringComparison.Ordinal);
         await Until.True(
             async () => await first.GetAsync("api/status") is var shown && (int?)shown["failuresTolerated"] == 0
                 && ((string?)shown["activity"])?.Contains("Unreachable voters (member 3)", StringComparison.Ordinal) == true,

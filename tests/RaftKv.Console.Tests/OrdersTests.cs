@@ -56,7 +56,7 @@ public sealed partial class OrdersTests
 
     private static async Task RequireShippedAndReportedAsync(int port, int sold)
     {
-        await using RaftKvClient store = new(new RaftKvClientOptions { EndPoints = $"127.0.0.1:{port}", RequestTimeout = Until.Patience });
+        await using RaftKvClient store = new(new RaftKvClientOptions { EndPoints = $"127.0.0.1:{port}", RequestTimeout = Until.WaitLimit });
         await Until.True(async () => await store.CountAsync(KeyRange.Prefix("parcels/")) == sold, "every order is shipped");
         Assert.All((await store.RangeAsync(KeyRange.Prefix("parcels/"))).Items, static parcel => Assert.Equal(1, parcel.Version));
         await Until.True(

@@ -116,8 +116,8 @@ public sealed class SecretsTests : IAsyncDisposable
         ];
         foreach ((string call, object request) in calls)
         {
-            using HttpResponseMessage answer = await _browser.PostAsJsonAsync($"v3/{call}", request);
-            Assert.Contains("confidential keys", await answer.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+            using HttpResponseMessage response = await _browser.PostAsJsonAsync($"v3/{call}", request);
+            Assert.Contains("confidential keys", await response.Content.ReadAsStringAsync(), StringComparison.Ordinal);
         }
 
         await client.PutAsync("cachet", "open");
@@ -129,10 +129,10 @@ public sealed class SecretsTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_etcd_API_serves_confidential_keys_if_enabled_or_if_the_client_is_authorized(bool isTold)
+    public async Task The_etcd_API_serves_confidential_keys_if_enabled_or_if_the_client_is_authorized(bool isNotified)
     {
-        await StartAsync(app => (isTold ? app.MapGroup("") : app.MapGroup("").RequireAuthorization()).MapEtcdApi(), servesSecrets: isTold);
-        if (!isTold)
+        await StartAsync(app => (isNotified ? app.MapGroup("") : app.MapGroup("").RequireAuthorization()).MapEtcdApi(), servesSecrets: isNotified);
+        if (!isNotified)
             _browser.DefaultRequestHeaders.Add(ConsoleHost.OperatorHeader, "1");
 
         object request = new { key = Encoding.UTF8.GetBytes(Session) };
@@ -146,7 +146,7 @@ public sealed class SecretsTests : IAsyncDisposable
         await StartAsync(static app => app.MapEtcdApi().MapRaftKvConsole("/raftkv"));
 
         Assert.Single(_log.Lines, static line => line.Contains(ConsoleWarning, StringComparison.Ordinal));
-        await UntilJudgedAsync();
+        await UntilEvaluatedAsync();
         Assert.Single(_log.Lines, static line => line.Contains(ApiWarning, StringComparison.Ordinal));
     }
 
@@ -157,7 +157,7 @@ public sealed class SecretsTests : IAsyncDisposable
     {
         await StartAsync(
             app => (isGuarded ? app.MapGroup("").RequireAuthorization() : app.MapGroup("")).MapEtcdApi().MapRaftKvConsole("/raftkv"), environment);
-        await UntilJudgedAsync();
+        await UntilEvaluatedAsync();
 
         Assert.DoesNotContain(_log.Lines, static line => line.StartsWith("Anyone who reaches", StringComparison.Ordinal));
     }
@@ -176,17 +176,17 @@ public sealed class SecretsTests : IAsyncDisposable
 
     private static string Id(string key) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(key));
 
-    private static void AssertHasNoSecret(string answer) =>
-        Assert.DoesNotMatch($"s3cret|ring/|data-protection|{Id(Session)}|{Convert.ToHexStringLower("s3cret"u8)}", answer);
+    private static void AssertHasNoSecret(string response) =>
+        Assert.DoesNotMatch($"s3cret|ring/|data-protection|{Id(Session)}|{Convert.ToHexStringLower("s3cret"u8)}", response);
 
-    private static async Task<HttpStatusCode> StatusAsync(Task<HttpResponseMessage> asked)
+    private static async Task<HttpStatusCode> StatusAsync(Task<HttpResponseMessage> requested)
     {
-        using HttpResponseMessage answer = await asked;
-        return answer.StatusCode;
+        using HttpResponseMessage response = await requested;
+        return response.StatusCode;
     }
 
-    private Task UntilJudgedAsync() => _app!.Services.GetServices<IHostedService>().OfType<BackgroundService>()
-        .Single(static service => service.GetType().Name == "OpenApiWarning").ExecuteTask!;
+    private Task UntilEvaluatedAsync() => _app!.Services.GetServices<IHostedService>().OfType<BackgroundService>()
+        .Single(static service => service.GetType().Name == "UnprotectedApiWarning").ExecuteTask!;
 
     private async Task StartAsync(Action<WebApplication> map, string environment = "Production", bool servesSecrets = false)
     {

@@ -93,9 +93,9 @@ internal sealed class ShopCustomers : IAsyncDisposable
     {
         try
         {
-            using HttpResponseMessage answer =
+            using HttpResponseMessage response =
                 await _fleet.Client.PostAsJsonAsync(new Uri($"http://127.0.0.1:{replica.Port}/orders"), new { id, item = "tea", quantity = 1 });
-            return answer.IsSuccessStatusCode ? null : $"{answer.StatusCode} {await answer.Content.ReadAsStringAsync()}";
+            return response.IsSuccessStatusCode ? null : $"{response.StatusCode} {await response.Content.ReadAsStringAsync()}";
         }
         catch (HttpRequestException e)
         {

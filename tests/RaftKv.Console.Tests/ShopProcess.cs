@@ -49,7 +49,7 @@ internal sealed class ShopProcess : IDisposable
     public async Task<int> StopAsync()
     {
         _process.StandardInput.Close();
-        await _process.WaitForExitAsync().WaitAsync(Until.Patience);
+        await _process.WaitForExitAsync().WaitAsync(Until.WaitLimit);
         return _process.ExitCode;
     }
 
@@ -61,8 +61,8 @@ internal sealed class ShopProcess : IDisposable
     {
         try
         {
-            using HttpResponseMessage answer = await client.GetAsync(new Uri($"http://127.0.0.1:{port}/ready"));
-            return answer.IsSuccessStatusCode;
+            using HttpResponseMessage response = await client.GetAsync(new Uri($"http://127.0.0.1:{port}/ready"));
+            return response.IsSuccessStatusCode;
         }
         catch (HttpRequestException)
         {
@@ -80,8 +80,8 @@ internal sealed class ShopProcess : IDisposable
                 try
                 {
                     Uri address = new($"http://127.0.0.1:{ports[tries++ % ports.Count]}/orders");
-                    using HttpResponseMessage answer = await client.PostAsJsonAsync(address, new { id, item = "tea", quantity = 1 });
-                    return answer.IsSuccessStatusCode;
+                    using HttpResponseMessage response = await client.PostAsJsonAsync(address, new { id, item = "tea", quantity = 1 });
+                    return response.IsSuccessStatusCode;
                 }
                 catch (HttpRequestException)
                 {
@@ -94,8 +94,8 @@ internal sealed class ShopProcess : IDisposable
     /// <summary>What the shop shows; null while it cannot tell.</summary>
     public static async Task<JsonNode?> ShowAsync(HttpClient client, int port)
     {
-        using HttpResponseMessage answer = await client.GetAsync(new Uri($"http://127.0.0.1:{port}/shop"));
-        return answer.IsSuccessStatusCode ? await answer.Content.ReadFromJsonAsync<JsonNode>() : null;
+        using HttpResponseMessage response = await client.GetAsync(new Uri($"http://127.0.0.1:{port}/shop"));
+        return response.IsSuccessStatusCode ? await response.Content.ReadFromJsonAsync<JsonNode>() : null;
     }
 
     public void Dispose()

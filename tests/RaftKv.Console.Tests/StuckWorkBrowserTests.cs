@@ -32,8 +32,8 @@ public sealed class StuckWorkBrowserTests
         await host.Store.Queues.EnqueueAsync("payments", "charge", StuckWork.TextJson.Default.String);
         await page.ReloadAsync();
 
-        await LookAsync(page, host, mayWrite: true);
-        await LookAsync(await browser.NewPageAsync(width: 390, height: 780, isDark: true), host, mayWrite: false);
+        await InspectAsync(page, host, mayWrite: true);
+        await InspectAsync(await browser.NewPageAsync(width: 390, height: 780, isDark: true), host, mayWrite: false);
         await FixJobsAsync(page, work);
         await FixQueuesAsync(page, work, host.Store);
 
@@ -46,7 +46,7 @@ public sealed class StuckWorkBrowserTests
         Assert.Empty((await host.GetAsync("api/leases"))["lines"]!.AsArray());
     }
 
-    private static async Task LookAsync(IPage page, ConsoleHost host, bool mayWrite)
+    private static async Task InspectAsync(IPage page, ConsoleHost host, bool mayWrite)
     {
         await page.GotoAsync($"{host.Address}");
         await Expect(page.Locator("[data-check=job], [data-check=queue]")).ToHaveCountAsync(10);

@@ -80,7 +80,7 @@ public sealed class WorkAccessTests
         await using LockHandle consumer = await host.Store.Locks.AcquireAsync("mails/takers", lasting);
         await using LockHandle real = await host.Store.Locks.AcquireAsync("survey/takers", lasting);
 
-        JsonNode paused = (await host.PostAsync("api/queue-pause", new { name = "mails" })).Answer;
+        JsonNode paused = (await host.PostAsync("api/queue-pause", new { name = "mails" })).Response;
 
         Assert.Contains("ignores the pause", (string?)paused["notice"], StringComparison.Ordinal);
         Assert.Equal("survey/takers", (string?)Assert.Single((await host.GetAsync("api/leases"))["lines"]!.AsArray())!["name"]!["text"]);

@@ -30,7 +30,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     private KeyValueStore _store = null!;
 
     public async ValueTask InitializeAsync() =>
-        _store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = _folder.Path, RequestTimeout = Until.Patience });
+        _store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = _folder.Path, RequestTimeout = Until.WaitLimit });
 
     [Theory]
     [InlineData("127.0.0.1")]
@@ -41,14 +41,14 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
             await StartAsync([$"--urls=http://{host}:{_own}"], static kestrel => kestrel.Limits.MaxRequestBodySize = 100);
 
         Assert.Contains($"http://{host}:{_own}", app.Urls);
-        foreach ((int port, string path, int bytes, HttpStatusCode answer) in (ValueTuple<int, string, int, HttpStatusCode>[])
+        foreach ((int port, string path, int bytes, HttpStatusCode response) in (ValueTuple<int, string, int, HttpStatusCode>[])
         [
             (_own, "/own", 10, HttpStatusCode.OK), (_own, "/own", 200, HttpStatusCode.RequestEntityTooLarge), (_etcd, "/own", 200, HttpStatusCode.OK),
             (_own, "/v3/kv/range", 0, HttpStatusCode.NotFound), (_etcd, "/v3/kv/range", 0, HttpStatusCode.OK),
             (_own, "/metrics", 0, HttpStatusCode.NotFound),
         ])
         {
-            Assert.Equal((port, path, answer), (port, path, await PostAsync(port, path, bytes)));
+            Assert.Equal((port, path, response), (port, path, await PostAsync(port, path, bytes)));
         }
     }
 

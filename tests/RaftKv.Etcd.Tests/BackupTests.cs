@@ -64,8 +64,8 @@ public sealed class BackupTests : IAsyncDisposable
             await runs[leader].DisposeAsync();
             runs[leader] = await Start(seats[leader]).ServesAsync();
         }
-        long before = Revision(await AskAsync(seats[0], "kv/deleterange", Prefix("orders/"))) - 1;
-        JsonNode content = await AskAsync(seats[0], "kv/range", $$"""{"key":"AA==","range_end":"AA==","revision":{{before}}}""");
+        long before = Revision(await QueryAsync(seats[0], "kv/deleterange", Prefix("orders/"))) - 1;
+        JsonNode content = await QueryAsync(seats[0], "kv/range", $$"""{"key":"AA==","range_end":"AA==","revision":{{before}}}""");
         await Until.True(() => Saved() > before + 1, "the deletion is saved, and writes after it");
         await stop.CancelAsync();
         await load;
@@ -81,7 +81,7 @@ public sealed class BackupTests : IAsyncDisposable
         await Task.WhenAll(seats.Select(seat => Keep(ServerRun.Here(seat.Flags(seats))).ServesAsync()));
         Assert.Contains(Seat.Base64("orders/")[..8], content.ToJsonString(), StringComparison.Ordinal);
         foreach (Seat seat in seats)
-            Assert.Equal(content["kvs"]!.ToJsonString(), (await AskAsync(seat, "kv/range", Prefix("o")))["kvs"]!.ToJsonString());
+            Assert.Equal(content["kvs"]!.ToJsonString(), (await QueryAsync(seat, "kv/range", Prefix("o")))["kvs"]!.ToJsonString());
         Assert.Empty(BackupReport.Examine(new RestoreOptions { Folder = Backups }).Defects);
     }
 
@@ -93,10 +93,10 @@ public sealed class BackupTests : IAsyncDisposable
 
         await Task.WhenAll(seats.Select(seat => Keep(ServerRun.Here([.. seat.Flags(seats), $"--restore-folder={Backups}"])).ServesAsync()));
 
-        JsonNode found = await AskAsync(seats[2], "kv/range", Prefix("key"));
+        JsonNode found = await QueryAsync(seats[2], "kv/range", Prefix("key"));
         Assert.Equal(("1", 2 + StoreRecovery.RevisionBump), ((string?)found["count"], Revision(found)));
-        Assert.Equal("clerk", (string?)(await AskAsync(seats[1], "auth/user/list", "{}"))["users"]![0]);
-        JsonArray members = (await AskAsync(seats[0], "cluster/member/list", """{"linearizable":true}"""))["members"]!.AsArray();
+        Assert.Equal("clerk", (string?)(await QueryAsync(seats[1], "auth/user/list", "{}"))["users"]![0]);
+        JsonArray members = (await QueryAsync(seats[0], "cluster/member/list", """{"linearizable":true}"""))["members"]!.AsArray();
         Assert.Equal(seats.Select(seat => seat.PeerUrl).Order(), members.Select(member => (string?)member!["peerURLs"]![0]).Order());
     }
 
@@ -126,7 +126,7 @@ public sealed class BackupTests : IAsyncDisposable
         _folder.Dispose();
     }
 
-    private static long Revision(JsonNode answer) => long.Parse((string)answer["header"]!["revision"]!, null);
+    private static long Revision(JsonNode response) => long.Parse((string)response["header"]!["revision"]!, null);
 
     private static string Prefix(string prefix) =>
         $$"""{"key":"{{Seat.Base64(prefix)}}","range_end":"{{Seat.Base64(prefix[..^1] + (char)(prefix[^1] + 1))}}"}""";
@@ -138,11 +138,11 @@ public sealed class BackupTests : IAsyncDisposable
         return output;
     }
 
-    private static async Task<JsonNode> AskAsync(Seat seat, string path, string body)
+    private static async Task<JsonNode> QueryAsync(Seat seat, string path, string body)
     {
-        JsonNode answer = null!;
-        await Until.True(async () => (answer = await seat.CallAsync(path, body))["code"] is null, $"{path} is answered");
-        return answer;
+        JsonNode response = null!;
+        await Until.True(async () => (response = await seat.CallAsync(path, body))["code"] is null, $"{path} is answered");
+        return response;
     }
 
     private static async Task<int> LeaderAsync(Seat[] seats)

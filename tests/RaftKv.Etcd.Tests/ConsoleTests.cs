@@ -13,18 +13,18 @@ public sealed class ConsoleTests
     {
         await using TestServer server = await TestServer.StartAsync("--enable-console");
         // Each browser has cookies of its own.
-        using HttpClient stranger = new();
-        Assert.Contains("<title>", await stranger.GetStringAsync($"{server.Url}/console/"), StringComparison.Ordinal);
-        Assert.Contains("\"mayWrite\":false", await stranger.GetStringAsync($"{server.Url}/console/api/status"), StringComparison.Ordinal);
+        using HttpClient outsider = new();
+        Assert.Contains("<title>", await outsider.GetStringAsync($"{server.Url}/console/"), StringComparison.Ordinal);
+        Assert.Contains("\"mayWrite\":false", await outsider.GetStringAsync($"{server.Url}/console/api/status"), StringComparison.Ordinal);
 
         foreach (string command in (string[])["user add root:secret", "user add guest:guest", "user grant-role root root", "auth enable"])
             await Etcdctl.RunAsync(server, command);
         string status = $"{server.Url}/console/api/status";
-        using HttpResponseMessage refused = await stranger.GetAsync(status);
+        using HttpResponseMessage refused = await outsider.GetAsync(status);
         Assert.Equal((HttpStatusCode.Unauthorized, "Basic"), (refused.StatusCode, refused.Headers.WwwAuthenticate.Single().Scheme));
-        Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(status, "guest:guest"));
-        Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(status, "root:other"));
-        Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync($"{server.Url}/console", "nonsense"));
+        Assert.Equal(HttpStatusCode.Unauthorized, await QueryAsync(status, "guest:guest"));
+        Assert.Equal(HttpStatusCode.Unauthorized, await QueryAsync(status, "root:other"));
+        Assert.Equal(HttpStatusCode.Unauthorized, await QueryAsync($"{server.Url}/console", "nonsense"));
 
         using HttpClient root = new();
         root.DefaultRequestHeaders.Authorization = Password("root:secret");
@@ -49,8 +49,8 @@ public sealed class ConsoleTests
         await Etcdctl.RunAsync(server, "--user=root:secret role add readers");
 
         root.DefaultRequestHeaders.Authorization = null;
-        using HttpResponseMessage asked = await root.GetAsync(status);
-        Assert.Equal(HttpStatusCode.Unauthorized, asked.StatusCode);
+        using HttpResponseMessage requested = await root.GetAsync(status);
+        Assert.Equal(HttpStatusCode.Unauthorized, requested.StatusCode);
         root.DefaultRequestHeaders.Authorization = Password("root:secret");
         Assert.Contains("\"members\":", await root.GetStringAsync(status), StringComparison.Ordinal);
     }
@@ -69,16 +69,16 @@ public sealed class ConsoleTests
     {
         await using TestServer server = await TestServer.StartAsync();
         using HttpClient browser = new();
-        using HttpResponseMessage answer = await browser.GetAsync($"{server.Url}/console/");
-        Assert.Equal(HttpStatusCode.NotFound, answer.StatusCode);
+        using HttpResponseMessage response = await browser.GetAsync($"{server.Url}/console/");
+        Assert.Equal(HttpStatusCode.NotFound, response.StatusCode);
     }
 
-    private static async Task<HttpStatusCode> AskAsync(string url, string password)
+    private static async Task<HttpStatusCode> QueryAsync(string url, string password)
     {
         using HttpClient browser = new();
         browser.DefaultRequestHeaders.Authorization = Password(password);
-        using HttpResponseMessage answer = await browser.GetAsync(url);
-        return answer.StatusCode;
+        using HttpResponseMessage response = await browser.GetAsync(url);
+        return response.StatusCode;
     }
 
     private static AuthenticationHeaderValue Password(string both) => new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(both)));

@@ -101,11 +101,11 @@ public sealed class DirectCallsTests : IDisposable
         ManualTime time = new();
         DefaultHttpContext http = new();
         http.Request.Headers.GrpcTimeout = timeout;
-        using CallDeadline deadline = new(http, time);
+        using GrpcDeadline deadline = new(http, time);
 
         time.Advance(TimeSpan.FromSeconds(seconds));
 
-        Assert.Equal(remaining, deadline.TryHandOver() ? http.Request.Headers.GrpcTimeout.ToString() : null);
+        Assert.Equal(remaining, deadline.TryPropagate() ? http.Request.Headers.GrpcTimeout.ToString() : null);
         Assert.Equal(remaining is null ? "4" : "", http.Response.Headers.GrpcStatus.ToString());
     }
 

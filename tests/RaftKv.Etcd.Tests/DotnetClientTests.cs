@@ -18,7 +18,7 @@ public sealed class DotnetClientTests
         Channel<string> seen = Channel.CreateUnbounded<string>();
         using CancellationTokenSource enough = new();
         WatchRequest watched = new() { CreateRequest = new WatchCreateRequest { Key = Text("foo"), StartRevision = 2 } };
-        _ = client.WatchAsync(watched, (WatchResponse response) => Tell(response, seen.Writer), cancellationToken: enough.Token);
+        _ = client.WatchAsync(watched, (WatchResponse response) => Report(response, seen.Writer), cancellationToken: enough.Token);
 
         await client.PutAsync("foo", "bar");
         Assert.Equal("bar", await client.GetValAsync("foo"));
@@ -48,7 +48,7 @@ public sealed class DotnetClientTests
 
     private static ByteString Text(string text) => ByteString.CopyFromUtf8(text);
 
-    private static void Tell(WatchResponse response, ChannelWriter<string> seen)
+    private static void Report(WatchResponse response, ChannelWriter<string> seen)
     {
         foreach (Mvccpb.Event change in response.Events)
             seen.TryWrite(change.Kv.Value.ToStringUtf8());

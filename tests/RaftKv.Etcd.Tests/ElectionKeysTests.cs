@@ -14,24 +14,24 @@ public sealed class ElectionKeysTests
     {
         await using TestServer server = await TestServer.StartAsync();
         using HttpClient client = new() { BaseAddress = new Uri($"{server.Url}/v3/") };
-        await AskAsync(client, "kv/put", new { key = "invoices/last"u8.ToArray() });
+        await QueryAsync(client, "kv/put", new { key = "invoices/last"u8.ToArray() });
 
-        JsonNode held = await AskAsync(client, "lock/lock", new { name = Name });
-        await AskAsync(client, "kv/put", new { key = "invoices/2024"u8.ToArray() });
-        Task<JsonNode> campaign = AskAsync(client, "election/campaign", new { name = Name, value = Name });
-        JsonNode leader = await AskAsync(client, "election/leader", new { name = Name });
+        JsonNode held = await QueryAsync(client, "lock/lock", new { name = Name });
+        await QueryAsync(client, "kv/put", new { key = "invoices/2024"u8.ToArray() });
+        Task<JsonNode> campaign = QueryAsync(client, "election/campaign", new { name = Name, value = Name });
+        JsonNode leader = await QueryAsync(client, "election/leader", new { name = Name });
         Assert.Equal((string?)held["key"], (string?)leader["kv"]!["key"]);
         Assert.False(campaign.IsCompleted);
 
-        await AskAsync(client, "lock/unlock", new { key = (string?)held["key"] });
+        await QueryAsync(client, "lock/unlock", new { key = (string?)held["key"] });
         await campaign;
-        leader = await AskAsync(client, "election/leader", new { name = Name });
+        leader = await QueryAsync(client, "election/leader", new { name = Name });
         Assert.Equal(Convert.ToBase64String(Name), (string?)leader["kv"]!["value"]);
     }
 
-    private static async Task<JsonNode> AskAsync(HttpClient client, string call, object request)
+    private static async Task<JsonNode> QueryAsync(HttpClient client, string call, object request)
     {
-        using HttpResponseMessage answer = await client.PostAsJsonAsync(call, request);
-        return (await answer.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<JsonNode>())!;
+        using HttpResponseMessage response = await client.PostAsJsonAsync(call, request);
+        return (await response.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<JsonNode>())!;
     }
 }

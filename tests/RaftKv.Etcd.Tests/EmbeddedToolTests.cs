@@ -67,19 +67,19 @@ public sealed class EmbeddedToolTests
         await using EmbeddedMembers cluster = await new EmbeddedMembers { Zone = member => $"zone-{"aabc"[member - 1]}" }.StartAsync(3);
         Assert.Matches("voter +3 +zone-b", await cluster.SucceedAsync("member", "list"));
         Assert.Matches(" 3 +zone-b", await cluster.SucceedAsync("status", "--wait"));
-        await SaysAsync("Voters by zone: 2 in zone-a, 1 in zone-b. The cluster does not tolerate the failure of zone zone-a.");
+        await ReportsAsync("Voters by zone: 2 in zone-a, 1 in zone-b. The cluster does not tolerate the failure of zone zone-a.");
 
         IPEndPoint fourth = new(IPAddress.Loopback, TestServer.FreePort());
         await cluster.SucceedAsync("member", "add", $"{fourth}", "--id=4", "--learner");
         await cluster.OpenAsync(4, fourth);
-        await SaysAsync("Next step: Run `raftkv member promote 4`, and then `raftkv member demote 2`.");
+        await ReportsAsync("Next step: Run `raftkv member promote 4`, and then `raftkv member demote 2`.");
 
         await cluster.SucceedAsync("member", "promote", "4");
         await cluster.SucceedAsync("status", "--voters=4");
         await cluster.SucceedAsync("member", "demote", "2");
-        Assert.DoesNotContain("(zone)", await SaysAsync("Voters by zone: 1 in zone-a, 1 in zone-b, 1 in zone-c.\n"), StringComparison.Ordinal);
+        Assert.DoesNotContain("(zone)", await ReportsAsync("Voters by zone: 1 in zone-a, 1 in zone-b, 1 in zone-c.\n"), StringComparison.Ordinal);
 
-        async Task<string> SaysAsync(string text)
+        async Task<string> ReportsAsync(string text)
         {
             string report = "";
             await Until.True(
@@ -189,5 +189,5 @@ public sealed class EmbeddedToolTests
 
     // The tool does not even try that.
     private static RaftKvException WithoutCredentials(EmbeddedMembers cluster) => Assert.Throws<RaftKvException>(
-        () => new OperatorAccess { ClusterId = "raftkv" }.Connect(IPEndPoint.Parse(cluster.AddressOf(1)), Until.Patience, Cancel));
+        () => new OperatorAccess { ClusterId = "raftkv" }.Connect(IPEndPoint.Parse(cluster.AddressOf(1)), Until.WaitLimit, Cancel));
 }

@@ -8,7 +8,7 @@ using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 
-/// <summary>Source: <see cref="Calls.EndlessStreams"/>.</summary>
+/// <summary>Source: <see cref="Calls.LongLivedStreams"/>.</summary>
 public sealed class EndlessStreamTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
@@ -35,11 +35,11 @@ public sealed class EndlessStreamTests
         using AsyncUnaryCall<CampaignResponse> waiting = await WaitBehindAsync(channel, name);
 
         ValueTask stopping = server.DisposeAsync();
-        RpcException[] told = await Task.WhenAll(ends);
+        RpcException[] reported = await Task.WhenAll(ends);
         waiting.Dispose();
         await stopping;
 
-        Assert.All(told, end => Assert.True(end.Status.Detail == "etcdserver: server stopped", end.Message));
+        Assert.All(reported, end => Assert.True(end.Status.Detail == "etcdserver: server stopped", end.Message));
     }
 
     private static async Task<AsyncUnaryCall<CampaignResponse>> WaitBehindAsync(GrpcChannel channel, ByteString name)

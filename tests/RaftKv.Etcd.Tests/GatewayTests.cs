@@ -126,15 +126,15 @@ public sealed class GatewayTests
         await client.ConnectAsync(IPAddress.Loopback, server.Port);
         string request = $"POST /v3/watch HTTP/1.1\r\nHost: a\r\nContent-Length: {Body.Length}\r\n\r\n{Body}";
         await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(request));
-        using StreamReader answer = new(client.GetStream());
-        while (await answer.ReadLineAsync() is { Length: > 0 })
+        using StreamReader response = new(client.GetStream());
+        while (await response.ReadLineAsync() is { Length: > 0 })
         {
             // The headers.
         }
         for (int events = 0; events < 2;)
         {
-            char[] chunk = new char[Convert.ToInt32(await answer.ReadLineAsync(), 16) + 2];
-            await answer.ReadBlockAsync(chunk);
+            char[] chunk = new char[Convert.ToInt32(await response.ReadLineAsync(), 16) + 2];
+            await response.ReadBlockAsync(chunk);
             events += JsonNode.Parse(new string(chunk))!["result"]!["events"]?.AsArray().Count ?? 0;
         }
     }
@@ -170,11 +170,11 @@ public sealed class GatewayTests
     {
         await using TestServer server = await (program == "etcd" ? TestServer.StartEtcdAsync(Programs.Require("etcd"), []) : TestServer.StartAsync());
         using ClientWebSocket watch = await ConnectAsync(server, "watch");
-        Assert.Equal(true, (bool?)(await AskAsync(watch, """{"create_request":{"key":"Zm9v"}}"""))["result"]!["created"]);
+        Assert.Equal(true, (bool?)(await QueryAsync(watch, """{"create_request":{"key":"Zm9v"}}"""))["result"]!["created"]);
         string value = Seat.Base64(new string('x', 200_000));
         await PostAsync(server, "kv/put", $$"""{"key":"Zm9v","value":"{{value}}"}""");
-        Assert.Equal(value, (string?)(await AskAsync(watch, null))["result"]!["events"]![0]!["kv"]!["value"]);
-        Assert.Equal(true, (bool?)(await AskAsync(watch, """{"cancel_request":{}}"""))["result"]!["canceled"]);
+        Assert.Equal(value, (string?)(await QueryAsync(watch, null))["result"]!["events"]![0]!["kv"]!["value"]);
+        Assert.Equal(true, (bool?)(await QueryAsync(watch, """{"cancel_request":{}}"""))["result"]!["canceled"]);
     }
 
     [Fact]
@@ -185,7 +185,7 @@ public sealed class GatewayTests
             () => ConnectAsync(server, "watch", with => with.SetRequestHeader("Origin", "https://other.example")));
         using (ClientWebSocket watch = await ConnectAsync(server, "watch", with => with.SetRequestHeader("Origin", "https://shop.example")))
         {
-            await AskAsync(watch, """{"create_request":{"key":"Zm9v"}}""");
+            await QueryAsync(watch, """{"create_request":{"key":"Zm9v"}}""");
             await watch.CloseAsync(WebSocketCloseStatus.NormalClosure, null, default);
         }
         Assert.Contains("etcd_debugging_mvcc_watch_stream_total 0\n", await Http.GetStringAsync($"{server.Url}/metrics"), StringComparison.Ordinal);
@@ -194,12 +194,12 @@ public sealed class GatewayTests
         await PostAsync(server, "auth/user/grant", """{"user":"root","role":"root"}""");
         await PostAsync(server, "auth/enable", "{}");
         using ClientWebSocket signIn = await ConnectAsync(server, "auth/authenticate");
-        string token = (string)(await AskAsync(signIn, """{"name":"root","password":"p"}"""))["token"]!;
+        string token = (string)(await QueryAsync(signIn, """{"name":"root","password":"p"}"""))["token"]!;
         Assert.Equal(WebSocketMessageType.Close, (await signIn.ReceiveAsync(new byte[1], default)).MessageType);
         using ClientWebSocket nobody = await ConnectAsync(server, "kv/put");
-        Assert.Equal("etcdserver: user name is empty", (string?)(await AskAsync(nobody, """{"key":"Zm9v"}"""))["message"]);
+        Assert.Equal("etcdserver: user name is empty", (string?)(await QueryAsync(nobody, """{"key":"Zm9v"}"""))["message"]);
         using ClientWebSocket root = await ConnectAsync(server, "kv/put", with => Array.ForEach(["Bearer", token], with.AddSubProtocol));
-        Assert.Equal("2", (string?)(await AskAsync(root, """{"key":"Zm9v"}"""))["header"]!["revision"]);
+        Assert.Equal("2", (string?)(await QueryAsync(root, """{"key":"Zm9v"}"""))["header"]!["revision"]);
     }
 
     private static async Task<ClientWebSocket> ConnectAsync(TestServer server, string path, Action<ClientWebSocketOptions>? set = null)
@@ -210,12 +210,12 @@ public sealed class GatewayTests
         return socket;
     }
 
-    private static async Task<JsonNode> AskAsync(ClientWebSocket socket, string? request)
+    private static async Task<JsonNode> QueryAsync(ClientWebSocket socket, string? request)
     {
         if (request is not null)
             await socket.SendAsync(Encoding.UTF8.GetBytes(request), WebSocketMessageType.Text, endOfMessage: true, default);
         await using WebSocketStream message = WebSocketStream.CreateReadableMessageStream(socket);
-        return (await JsonNode.ParseAsync(message).WaitAsync(Node.Tests.Support.Until.Patience))!;
+        return (await JsonNode.ParseAsync(message).WaitAsync(Node.Tests.Support.Until.WaitLimit))!;
     }
 
     private static async Task PostAsync(TestServer server, string path, string body)

@@ -27,7 +27,7 @@ public sealed class HistoryTests : IDisposable
         // When one that keeps a second has compacted, the first has had its chances to.
         await using ServerRun other = await ServerRun.Here([.. clock.Flags(), "--auto-compaction-retention=1s"]).ServesAsync();
         await clock.PutAsync("k");
-        await other.SaysAsync("finished scheduled compaction");
+        await other.ReportsAsync("finished scheduled compaction");
         await a.SucceedAsync("kv/range", """{"key":"aw==","revision":2}""");
     }
 

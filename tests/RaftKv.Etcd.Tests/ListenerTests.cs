@@ -17,19 +17,19 @@ public sealed class ListenerTests
         await using TestServer server = await TestServer.StartAsync(
             $"--listen-client-http-urls=http://127.0.0.1:{port}", "--host-whitelist=orders", "--cors=https://shop.example");
         using HttpClient http = new();
-        async Task<(HttpStatusCode, string?)> AskAsync(int at, string host, string origin)
+        async Task<(HttpStatusCode, string?)> QueryAsync(int at, string host, string origin)
         {
             using HttpRequestMessage request = new(HttpMethod.Post, $"http://127.0.0.1:{at}/v3/maintenance/status");
             request.Headers.Host = host;
             request.Headers.Add("Origin", origin);
-            using HttpResponseMessage answer = await http.SendAsync(request);
-            return (answer.StatusCode, answer.Headers.TryGetValues("Access-Control-Allow-Origin", out var told) ? told.Single() : null);
+            using HttpResponseMessage response = await http.SendAsync(request);
+            return (response.StatusCode, response.Headers.TryGetValues("Access-Control-Allow-Origin", out var reported) ? reported.Single() : null);
         }
 
-        Assert.Equal((HttpStatusCode.OK, "https://shop.example"), await AskAsync(port, "orders", "https://shop.example"));
-        Assert.Equal((HttpStatusCode.OK, null), await AskAsync(port, "orders", "https://other.example"));
-        Assert.Equal((HttpStatusCode.MisdirectedRequest, null), await AskAsync(port, "other", "https://shop.example"));
-        Assert.Equal((HttpStatusCode.NotFound, null), await AskAsync(server.Port, "orders", "https://shop.example"));
+        Assert.Equal((HttpStatusCode.OK, "https://shop.example"), await QueryAsync(port, "orders", "https://shop.example"));
+        Assert.Equal((HttpStatusCode.OK, null), await QueryAsync(port, "orders", "https://other.example"));
+        Assert.Equal((HttpStatusCode.MisdirectedRequest, null), await QueryAsync(port, "other", "https://shop.example"));
+        Assert.Equal((HttpStatusCode.NotFound, null), await QueryAsync(server.Port, "orders", "https://shop.example"));
         Assert.Equal("OK\n", await Etcdctl.RunAsync(server, "put a b"));
     }
 
@@ -72,11 +72,11 @@ public sealed class ListenerTests
         Assert.SkipUnless((await Programs.RunAsync("unshare", "", [.. inside, up])).ExitCode == 0, "Network namespaces are not allowed.");
         using TemporaryFolder folder = new();
         string server = string.Join(' ', ServerRun.Own.Select(word => $"'{word}'"));
-        string ask = $"{Programs.Require("curl")} -sf --noproxy '*' --retry 100 --retry-connrefused --retry-delay 1";
+        string query = $"{Programs.Require("curl")} -sf --noproxy '*' --retry 100 --retry-connrefused --retry-delay 1";
         string script = $"{up}; {server} --listen-client-urls=http://{all}:2379 --advertise-client-urls=http://localhost:2379 2>log & "
-            + $"{ask} http://127.0.0.1:2379/livez && {ask} --retry 0 'http://[::1]:2379/livez'; s=$?; kill $!; wait; exit $s";
+            + $"{query} http://127.0.0.1:2379/livez && {query} --retry 0 'http://[::1]:2379/livez'; s=$?; kill $!; wait; exit $s";
         await using ServerRun run = ServerRun.Apart([unshare, .. inside, script], folder.Path);
-        Assert.Equal((0, "ok\nok"), (await run.Ended.WaitAsync(Until.Patience), run.Log.Replace("\n\n", "\n", StringComparison.Ordinal).Trim()));
+        Assert.Equal((0, "ok\nok"), (await run.Ended.WaitAsync(Until.WaitLimit), run.Log.Replace("\n\n", "\n", StringComparison.Ordinal).Trim()));
     }
 
     [Fact]
@@ -152,7 +152,7 @@ public sealed class ListenerTests
             string value = Convert.ToBase64String(System.Security.Cryptography.RandomNumberGenerator.GetBytes(1_400_000));
             for (int i = 0; i < 50; i++)
                 await a.SucceedAsync("kv/put", $$"""{"key":"aw==","value":"{{value}}"}""");
-            await run.SaysAsync("idle or new ones are closed");
+            await run.ReportsAsync("idle or new ones are closed");
         }
         finally
         {

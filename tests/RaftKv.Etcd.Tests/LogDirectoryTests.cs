@@ -55,7 +55,7 @@ public sealed class LogDirectoryTests : IDisposable
     {
         await PutAsync("a");
         await using (ServerRun run = await ServerRun.Here([.. _seat.Flags(), Wal("wal")]).ServesAsync())
-            await run.SaysAsync("the log stays in the data directory");
+            await run.ReportsAsync("the log stays in the data directory");
         Directory.CreateDirectory(At("wal/raftkv"));
 
         Assert.Equal(2, await PutAsync("b", Wal("wal")));
@@ -66,12 +66,12 @@ public sealed class LogDirectoryTests : IDisposable
     [Theory]
     [InlineData("data")]
     [InlineData("data/member/wal")]
-    public async Task A_WAL_directory_among_the_data_files_of_the_member_is_ignored(string place)
+    public async Task A_WAL_directory_among_the_data_files_of_the_member_is_ignored(string location)
     {
-        await PutAsync("a", Wal(place));
+        await PutAsync("a", Wal(location));
 
         Assert.True(HoldsLog("data/member/raftkv/wal"));
-        Assert.Equal(2, await PutAsync("b", Wal(place)));
+        Assert.Equal(2, await PutAsync("b", Wal(location)));
     }
 
     [Fact]
@@ -169,9 +169,9 @@ public sealed class LogDirectoryTests : IDisposable
         await PutByEtcdAsync("c");
         await RefusedAsync($"and its log {At("wal/raftkv")}", Wal("wal"));
 
-        string said = await Tool.SucceedAsync("discard-etcd", "--force", Data, Wal("wal"));
+        string output = await Tool.SucceedAsync("discard-etcd", "--force", Data, Wal("wal"));
 
-        Assert.Contains($"Removed the log of etcd in {At("wal")}", said, StringComparison.Ordinal);
+        Assert.Contains($"Removed the log of etcd in {At("wal")}", output, StringComparison.Ordinal);
         Assert.Equal([At("wal/raftkv")], Directory.GetFileSystemEntries(At("wal")));
         Assert.Equal(3, await PutAsync("d", Wal("wal")));
     }
@@ -240,6 +240,6 @@ public sealed class LogDirectoryTests : IDisposable
     {
         await using ServerRun run = ServerRun.Here([.. _seat.Flags(), .. flags]);
         Assert.Equal(1, await run.SettleAsync());
-        await run.SaysAsync(words.Replace("\\", "\\\\", StringComparison.Ordinal));
+        await run.ReportsAsync(words.Replace("\\", "\\\\", StringComparison.Ordinal));
     }
 }

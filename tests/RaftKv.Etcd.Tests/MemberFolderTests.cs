@@ -14,16 +14,16 @@ public sealed class MemberFolderTests : IDisposable
 
     public enum Past
     {
-        Founded,
+        Bootstrapped,
         TakenOver,
-        FoundedInFirstLayout,
+        BootstrappedInFirstLayout,
         TakenOverInFirstLayout,
     }
 
     public static TheoryData<Past> Pasts =>
     [
-        Past.Founded,
-        Past.FoundedInFirstLayout,
+        Past.Bootstrapped,
+        Past.BootstrappedInFirstLayout,
         new TheoryDataRow<Past>(Past.TakenOver) { Traits = { ["Category"] = ["External"] } },
         new TheoryDataRow<Past>(Past.TakenOverInFirstLayout) { Traits = { ["Category"] = ["External"] } },
     ];
@@ -53,7 +53,7 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     [Theory]
-    [InlineData(Past.Founded)]
+    [InlineData(Past.Bootstrapped)]
     [InlineData(Past.TakenOver, Traits = ["Category", "External"])]
     public async Task A_member_folder_restored_beside_an_old_layout_store_sets_that_store_aside(Past past)
     {
@@ -70,7 +70,7 @@ public sealed class MemberFolderTests : IDisposable
     [Fact]
     public async Task An_erasure_reports_the_files_for_a_rollback_and_is_complete_once_the_operator_has_deleted_them()
     {
-        await BeginAsync(Past.Founded);
+        await BeginAsync(Past.Bootstrapped);
         await BackUpAndGoOnAsync();
         UseFirstLayout();
         await RestoreInPlaceAsync();
@@ -93,7 +93,7 @@ public sealed class MemberFolderTests : IDisposable
     [Fact]
     public async Task Startup_fails_if_an_old_layout_store_may_derive_from_the_backup_beside_it()
     {
-        await BeginAsync(Past.Founded);
+        await BeginAsync(Past.Bootstrapped);
         await BackUpAndGoOnAsync();
         await RestoreInPlaceAsync();
         await BackUpAndGoOnAsync();
@@ -148,7 +148,7 @@ public sealed class MemberFolderTests : IDisposable
             ulong id = (await session.Members.MemberAddAsync(add, session.Call)).Member.ID;
             await second.StartRaftKvAsync();
             await session.Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, session.Call);
-            await second.Server!.SaysAsync("permanently removed");
+            await second.Server!.ReportsAsync("permanently removed");
             await second.DisposeAsync();
             Directory.Delete(Path.Combine(second.DataDirectory, "member"), recursive: true);
         }
@@ -262,7 +262,7 @@ public sealed class MemberFolderTests : IDisposable
     public async Task A_startup_that_is_killed_after_any_step_is_completed_by_the_next_startup(bool isRestored)
     {
         string strace = await Strace.RequireAsync();
-        await BeginAsync(Past.Founded);
+        await BeginAsync(Past.Bootstrapped);
         await BackUpAndGoOnAsync();
         UseFirstLayout();
         if (isRestored)
@@ -292,7 +292,7 @@ public sealed class MemberFolderTests : IDisposable
     [InlineData("a=http://127.0.0.1:1,b=http://127.0.0.1:2")]
     public async Task An_application_rejects_a_directory_that_was_restored_for_servers(string cluster)
     {
-        await BeginAsync(Past.Founded);
+        await BeginAsync(Past.Bootstrapped);
         await BackUpAndGoOnAsync();
         await Tool.SucceedAsync("snapshot", "restore", Named("backup.db"), $"--data-dir={Named("new")}", $"--initial-cluster={cluster}");
         string[] before = Listing();
@@ -322,7 +322,7 @@ public sealed class MemberFolderTests : IDisposable
     public async Task An_old_layout_store_that_cannot_be_moved_is_served_in_place()
     {
         Requires.SymbolicLinks();
-        await BeginAsync(Past.FoundedInFirstLayout);
+        await BeginAsync(Past.BootstrappedInFirstLayout);
         Directory.Move(Path.Combine(Data, "raftkv"), Named("volume"));
         Directory.CreateSymbolicLink(Path.Combine(Data, "raftkv"), "../volume");
 
@@ -341,8 +341,8 @@ public sealed class MemberFolderTests : IDisposable
     {
         if (past is Past.TakenOver or Past.TakenOverInFirstLayout)
             await RunEtcdAsync("first");
-        await ServeAsync(past is Past.Founded or Past.FoundedInFirstLayout ? "first" : null);
-        if (past is Past.FoundedInFirstLayout or Past.TakenOverInFirstLayout)
+        await ServeAsync(past is Past.Bootstrapped or Past.BootstrappedInFirstLayout ? "first" : null);
+        if (past is Past.BootstrappedInFirstLayout or Past.TakenOverInFirstLayout)
             UseFirstLayout();
     }
 

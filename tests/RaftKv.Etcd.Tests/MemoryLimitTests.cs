@@ -148,7 +148,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     private static async Task PutAsync(KV.KVClient keys, string key, ByteString value) =>
         await keys.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = value });
 
-    private static Task AgainAsync(Func<Task> call) => Until.True(() => IsTakenAsync(call), "it is taken").WaitAsync(Until.Patience);
+    private static Task AgainAsync(Func<Task> call) => Until.True(() => IsTakenAsync(call), "it is taken").WaitAsync(Until.WaitLimit);
 
     private static async Task<bool> IsTakenAsync(Func<Task> call)
     {
@@ -172,7 +172,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> WatchAsync(long from)
     {
         AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call =
-            new Wire.Watch.WatchClient(Connect()).Watch(deadline: DateTime.UtcNow + Until.Patience);
+            new Wire.Watch.WatchClient(Connect()).Watch(deadline: DateTime.UtcNow + Until.WaitLimit);
         await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8("k"), StartRevision = from } });
         Assert.True(await call.ResponseStream.MoveNext());
         return call;

@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>Calls take turns in a bounded memory.</summary>
 public sealed class MemoryPoolTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(10);
 
     private readonly ManualTime _time = new();
     private readonly MemoryPool _pool;
@@ -17,9 +17,9 @@ public sealed class MemoryPoolTests
     [Fact]
     public async Task Reservations_are_granted_in_order_and_an_oversized_one_gets_the_whole_pool()
     {
-        Reservation first = _pool.TryReserve(60)!;
-        Task<Reservation> large = Reserve(500);
-        Task<Reservation> small = Reserve(10);
+        MemoryReservation first = _pool.TryReserve(60)!;
+        Task<MemoryReservation> large = Reserve(500);
+        Task<MemoryReservation> small = Reserve(10);
         Assert.Null(_pool.TryReserve(1));
         Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<RpcException>(() => Reserve(1))).StatusCode);
 
@@ -35,10 +35,10 @@ public sealed class MemoryPoolTests
     [Fact]
     public async Task A_cancelled_reservation_unblocks_the_next_waiter()
     {
-        using Reservation first = _pool.TryReserve(60)!;
+        using MemoryReservation first = _pool.TryReserve(60)!;
         using CancellationTokenSource gone = new();
-        Task<Reservation> large = _pool.ReserveAsync(100, Patience, gone.Token).AsTask();
-        Task<Reservation> small = Reserve(10);
+        Task<MemoryReservation> large = _pool.ReserveAsync(100, WaitLimit, gone.Token).AsTask();
+        Task<MemoryReservation> small = Reserve(10);
 
         await gone.CancelAsync();
 
@@ -49,10 +49,10 @@ public sealed class MemoryPoolTests
     [Fact]
     public async Task Only_stalled_calls_are_aborted_and_only_when_other_calls_wait()
     {
-        (Reservation stalled, Reservation working) = (_pool.TryReserve(50)!, _pool.TryReserve(50)!);
-        stalled.AwaitClient(stalled.Dispose);
-        working.AwaitClient(working.Dispose);
-        working.Work();
+        (MemoryReservation stalled, MemoryReservation working) = (_pool.TryReserve(50)!, _pool.TryReserve(50)!);
+        stalled.BeginClientWait(stalled.Dispose);
+        working.BeginClientWait(working.Dispose);
+        working.EndClientWait();
         _time.Advance(TimeSpan.FromHours(1));
         Assert.Equal(100, _pool.BytesUsed);
 
@@ -65,16 +65,16 @@ public sealed class MemoryPoolTests
     [Fact]
     public async Task A_waiter_whose_timer_fires_after_its_timeout_gets_the_memory_of_the_call_that_it_aborts()
     {
-        Reservation stalled = _pool.TryReserve(100)!;
-        stalled.AwaitClient(stalled.Dispose);
-        Task<Reservation> waiting = Reserve(50);
+        MemoryReservation stalled = _pool.TryReserve(100)!;
+        stalled.BeginClientWait(stalled.Dispose);
+        Task<MemoryReservation> waiting = Reserve(50);
 
-        _time.Advance(2 * Patience);
+        _time.Advance(2 * WaitLimit);
 
         Assert.Equal((50, 50), ((await waiting).Bytes, _pool.BytesUsed));
     }
 
-    private Task<Reservation> Reserve(long bytes) => _pool.ReserveAsync(bytes, Patience, default).AsTask();
+    private Task<MemoryReservation> Reserve(long bytes) => _pool.ReserveAsync(bytes, WaitLimit, default).AsTask();
 
     private async Task PassTimeAsync(Task waiting)
     {

@@ -179,11 +179,11 @@ public sealed class OfflineToolTests : IDisposable
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --node-id=-1", "--node-id must be")]
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --bump-revision=9223372036854775807", "--bump-revision must be")]
     [InlineData("snapshot restore @snapshot --data-dir=@app --embedded", "already")]
-    public async Task Invalid_arguments_are_reported_and_create_no_directory(string command, string answer)
+    public async Task Invalid_arguments_are_reported_and_create_no_directory(string command, string response)
     {
         await (await WriteAsync()).DisposeAsync();
         string Placed(string text) => text.Replace("@", _folder.Path + Path.DirectorySeparatorChar, StringComparison.Ordinal);
-        Assert.Contains(Placed(answer), await FailAsync([.. command.Split(' ').Select(Placed)]), StringComparison.Ordinal);
+        Assert.Contains(Placed(response), await FailAsync([.. command.Split(' ').Select(Placed)]), StringComparison.Ordinal);
         Assert.False(Directory.Exists(Named("new")));
     }
 

@@ -45,10 +45,10 @@ public sealed class OperatorTests
     {
         await using TestServer server = await TestServer.StartAsync("--quota-backend-bytes=2000000");
         string value = Incompressible.Text(100_000);
-        string answer = "OK\n";
-        for (int i = 0; i < 60 && answer == "OK\n"; i++)
-            answer = await Etcdctl.RunAsync(server, $"put big {value}");
-        Assert.Contains("etcdserver: mvcc: database space exceeded", answer, StringComparison.Ordinal);
+        string response = "OK\n";
+        for (int i = 0; i < 60 && response == "OK\n"; i++)
+            response = await Etcdctl.RunAsync(server, $"put big {value}");
+        Assert.Contains("etcdserver: mvcc: database space exceeded", response, StringComparison.Ordinal);
         Assert.Contains("alarm:NOSPACE", await Etcdctl.RunAsync(server, "alarm list"), StringComparison.Ordinal);
         Assert.Contains(value, await Etcdctl.RunAsync(server, "get big"), StringComparison.Ordinal);
 

@@ -45,8 +45,9 @@ public sealed class PeerNameTests
 
     private static async Task ServesAsync(HostProcess server)
     {
-        bool Says(string text) => server.Log.Contains(text, StringComparison.Ordinal);
-        await Until.True(() => Says("ready to serve") || Says("certificate is for") || server.Ended.IsCompleted, "the server serves or refuses");
-        Assert.True(Says("ready to serve"), server.Log);
+        bool Reports(string text) => server.Log.Contains(text, StringComparison.Ordinal);
+        await Until.True(
+            () => Reports("ready to serve") || Reports("certificate is for") || server.Ended.IsCompleted, "the server serves or refuses");
+        Assert.True(Reports("ready to serve"), server.Log);
     }
 }

@@ -65,7 +65,7 @@ public sealed class PeerTlsTests
             await Until.True(
                 async () =>
                 {
-                    using Socket dialed = await listener.AcceptSocketAsync().WaitAsync(Until.Patience);
+                    using Socket dialed = await listener.AcceptSocketAsync().WaitAsync(Until.WaitLimit);
                     return await dialed.ReceiveAsync(first) == 1;
                 },
                 "the member sends a byte");
@@ -82,7 +82,7 @@ public sealed class PeerTlsTests
         using TcpClient plain = new();
         await plain.ConnectAsync("127.0.0.1", new Uri(seat.PeerUrl).Port);
         await plain.Client.SendAsync("R"u8.ToArray());
-        byte[] said = new byte[1024];
-        return Encoding.UTF8.GetString(said, 0, await plain.Client.ReceiveAsync(said.AsMemory()));
+        byte[] output = new byte[1024];
+        return Encoding.UTF8.GetString(output, 0, await plain.Client.ReceiveAsync(output.AsMemory()));
     }
 }

@@ -15,7 +15,7 @@ public sealed class ProbeTests
         Seat a = three[0];
         string metrics = $"http://127.0.0.1:{TestServer.FreePort()}";
         await using ServerRun alone = ServerRun.Here([.. a.Flags(three), $"--listen-metrics-urls={metrics}"]);
-        await alone.SaysAsync("serving metrics");
+        await alone.ReportsAsync("serving metrics");
 
         using HttpClient http = new();
         foreach (string url in (string[])[metrics, a.ClientUrl])
@@ -42,7 +42,7 @@ public sealed class ProbeTests
         (Seat a, Seat b) = (new(folder.Path, "a"), new(folder.Path, "b"));
         string url = $"https://127.0.0.1:{a.ClientPort}";
         await using ServerRun alone = ServerRun.Here([.. a.Flags(a, b), "--auto-tls", $"--listen-client-urls={url}"]);
-        await alone.SaysAsync("now serving");
+        await alone.ReportsAsync("now serving");
         using HttpClient http = SelfSigned.Client(a.DataDirectory);
         http.DefaultRequestVersion = HttpVersion.Version20;
         using HttpResponseMessage live = await http.GetAsync($"{url}/livez");

@@ -23,17 +23,17 @@ public sealed class ServerLogTests : IDisposable
         await using ServerRun second = await ServerRun.Here(joining).ServesAsync();
         string one = $"{await a.IdAsync():x}";
 
-        await first.SaysAsync($"{one} became leader at term");
-        await first.SaysAsync($"established TCP streaming connection with remote peer\",\"local-member-id\":\"{one}\"");
-        await first.SaysAsync($"\"remote-peer-id\":\"{added:x}\"");
-        await second.SaysAsync($"raft.node: {added:x} elected leader {one} at term");
-        await second.SaysAsync($"published local member to cluster through raft\",\"local-member-id\":\"{added:x}\"");
+        await first.ReportsAsync($"{one} became leader at term");
+        await first.ReportsAsync($"established TCP streaming connection with remote peer\",\"local-member-id\":\"{one}\"");
+        await first.ReportsAsync($"\"remote-peer-id\":\"{added:x}\"");
+        await second.ReportsAsync($"raft.node: {added:x} elected leader {one} at term");
+        await second.ReportsAsync($"published local member to cluster through raft\",\"local-member-id\":\"{added:x}\"");
         foreach (ulong id in (ulong[])[added, await a.IdAsync()])
             Assert.DoesNotContain($"{EtcdIds.Node(id)}", first.Log, StringComparison.Ordinal);
 
         await Until.True(async () => (await a.CallAsync("cluster/member/promote", $$"""{"ID":"{{added}}"}"""))["code"] is null, "it votes");
         await a.SucceedAsync("cluster/member/remove", $$"""{"ID":"{{added}}"}""");
-        Assert.Equal(0, await second.Ended.WaitAsync(Until.Patience));
+        Assert.Equal(0, await second.Ended.WaitAsync(Until.WaitLimit));
         Assert.Contains("the member has been permanently removed from the cluster", second.Log, StringComparison.Ordinal);
         await using ServerRun again = ServerRun.Here([.. joining, "--log-level=error"]);
         Assert.Equal(0, await again.SettleAsync());
@@ -107,8 +107,8 @@ public sealed class ServerLogTests : IDisposable
             {
                 if (EtcdIds.Member([added.PeerUrl], "", TimeProvider.System.GetUtcNow()) <= long.MaxValue)
                     return false;
-                JsonNode answer = await at.SucceedAsync("cluster/member/add", $$"""{"peerURLs":["{{added.PeerUrl}}"],"isLearner":true}""");
-                id = ulong.Parse((string)answer["member"]!["ID"]!, null);
+                JsonNode response = await at.SucceedAsync("cluster/member/add", $$"""{"peerURLs":["{{added.PeerUrl}}"],"isLearner":true}""");
+                id = ulong.Parse((string)response["member"]!["ID"]!, null);
                 return true;
             },
             "a member would get a number with its top bit set");

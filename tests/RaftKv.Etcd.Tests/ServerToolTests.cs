@@ -50,8 +50,8 @@ public sealed partial class ServerToolTests
                 Assert.Equal(name, (string?)Assert.Single(await MembersAsync(3), member => (string?)member!["role"] == "leader")!["name"]);
             }
             int port = TestServer.FreePort();
-            string told = await SucceedAsync("member", "add", $"http://127.0.0.1:{port}", "--learner");
-            string cluster = told[(told.IndexOf("--initial-cluster=", StringComparison.Ordinal) + "--initial-cluster=".Length)..].Trim();
+            string reported = await SucceedAsync("member", "add", $"http://127.0.0.1:{port}", "--learner");
+            string cluster = reported[(reported.IndexOf("--initial-cluster=", StringComparison.Ordinal) + "--initial-cluster=".Length)..].Trim();
             servers.Add(await TestServer.StartAddedAsync("d", port, cluster.Replace("NAME", "d", StringComparison.Ordinal)));
             Assert.Equal(4, (await MembersAsync(3)).Length);
             await SucceedAsync("member", "promote", $"http://127.0.0.1:{port}");

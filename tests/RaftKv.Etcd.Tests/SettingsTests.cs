@@ -36,11 +36,11 @@ public sealed class SettingsTests : IDisposable
     [InlineData("initial-cluster:\n  b: http://127.0.0.1:1", "initial-cluster takes a value")]
     [InlineData("---\ninitial-cluster: b=http://127.0.0.1:1", "first document is used")]
     [InlineData("initial-cluster: a=http://127.0.0.1:1,b=http://127.0.0.1:1", "duplicate url")]
-    public async Task A_cluster_setting_in_a_configuration_file_is_never_silently_ignored(string lines, string said)
+    public async Task A_cluster_setting_in_a_configuration_file_is_never_silently_ignored(string lines, string output)
     {
         await using ServerRun run = ServerRun.Here([$"--config-file={await FileAsync(new Seat(_folder.Path, "a"), lines)}"]);
         Assert.Equal(1, await run.SettleAsync());
-        Assert.Contains(said, run.Log, StringComparison.Ordinal);
+        Assert.Contains(output, run.Log, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class SettingsTests : IDisposable
         foreach (Seat seat in both)
         {
             await using ServerRun alone = ServerRun.Here(seat.Flags(both));
-            await alone.SaysAsync("now serving peer/client/metrics");
+            await alone.ReportsAsync("now serving peer/client/metrics");
         }
         await using ServerRun a = ServerRun.Here(both[0].Places);
         await using ServerRun b = await ServerRun.Here(both[1].Places).ServesAsync();
@@ -147,11 +147,11 @@ public sealed class SettingsTests : IDisposable
     [InlineData("backup-foldr: backups", "write backup-folder, or remove it")]
     [InlineData("restore-folder: backups\nrestore-revison: 3", "write restore-revision, or remove it")]
     [InlineData("backup-folder: backups\nbackup-interval: 30", "a number in a configuration file means nanoseconds")]
-    public async Task A_security_or_backup_setting_is_never_skipped_or_misread(string lines, string said)
+    public async Task A_security_or_backup_setting_is_never_skipped_or_misread(string lines, string output)
     {
         await using ServerRun run = ServerRun.Here([$"--config-file={await FileAsync(new Seat(_folder.Path, "a"), lines)}"]);
         Assert.Equal(1, await run.SettleAsync());
-        Assert.Contains(said, run.Log, StringComparison.Ordinal);
+        Assert.Contains(output, run.Log, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -193,7 +193,7 @@ public sealed class SettingsTests : IDisposable
 
         Assert.Equal(0, (await PutAsync("client")).ExitCode);
         Assert.Equal(1, (await PutAsync("peer")).ExitCode);
-        await run.SaysAsync("not other or client");
+        await run.ReportsAsync("not other or client");
     }
 
     [Fact]

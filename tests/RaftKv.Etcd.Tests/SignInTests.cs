@@ -9,7 +9,7 @@ public sealed class SignInTests
     [Theory, External]
     [InlineData(true, "OK")]
     [InlineData(false, "user name is empty")]
-    public async Task A_certificate_identifies_the_user_only_with_client_cert_auth(bool isOn, string answer)
+    public async Task A_certificate_identifies_the_user_only_with_client_cert_auth(bool isOn, string response)
     {
         using CertificateFolder files = new();
         files.Issue("root");
@@ -17,7 +17,7 @@ public sealed class SignInTests
         string As(string name) => $"'--cacert={files["ca.crt"]}' '--cert={files[$"{name}.crt"]}' '--key={files[$"{name}.key"]}'";
         await EnableAsync(server, As("client"));
 
-        Assert.Contains(answer, await Etcdctl.RunAsync(server, $"{As("root")} put a b"), StringComparison.Ordinal);
+        Assert.Contains(response, await Etcdctl.RunAsync(server, $"{As("root")} put a b"), StringComparison.Ordinal);
         Assert.EndsWith("exit 1\n", await Etcdctl.RunAsync(server, $"{As("client")} put a b"), StringComparison.Ordinal);
     }
 

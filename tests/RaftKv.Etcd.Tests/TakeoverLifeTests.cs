@@ -34,7 +34,7 @@ public sealed class TakeoverLifeTests
         await life.JoinAsync(isRefusedFirst: false, promotes: true);
         await life.JoinAsync(isRefusedFirst: false, promotes: true);
         await life.AwayAsync(life.Members[2], requests: 80);
-        await life.Members[2].Server!.SaysAsync("applied snapshot");
+        await life.Members[2].Server!.ReportsAsync("applied snapshot");
         await life.LeaveOneBehindAsync();
     });
 

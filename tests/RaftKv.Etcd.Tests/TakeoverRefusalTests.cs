@@ -41,9 +41,9 @@ public sealed class TakeoverRefusalTests
         string folder = Path.Combine(sample.Root, "restored");
         string snapshot = Path.Combine(sample.Root, "snapshot.db");
         await Tool.SucceedAsync("snapshot", "restore", snapshot, $"--data-dir={folder}", $"--initial-cluster={cluster}");
-        Task answering = AnswerAsync(peer);
+        Task responding = RespondAsync(peer);
         Assert.Contains("stop all members, then start all of them as raftkv", await RefuseAsync(Path.Combine(folder, "a")), StringComparison.Ordinal);
-        await answering;
+        await responding;
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class TakeoverRefusalTests
     {
         using TemporaryFolder data = new();
         string[] flags = [$"--data-dir={data.Path}", "--enable-v2"];
-        async Task<bool> AskAsync(HttpMethod method)
+        async Task<bool> QueryAsync(HttpMethod method)
         {
             if (await TestServer.StartEtcdAsync(flags) is not { } etcd)
                 return false;
@@ -92,10 +92,10 @@ public sealed class TakeoverRefusalTests
             }
             return true;
         }
-        if (!await AskAsync(HttpMethod.Put))
+        if (!await QueryAsync(HttpMethod.Put))
             return;
         Assert.Contains("old v2 store, such as /old/key", await RefuseAsync(data.Path), StringComparison.Ordinal);
-        await AskAsync(HttpMethod.Delete);
+        await QueryAsync(HttpMethod.Delete);
         await using TestServer server = await TestServer.StartAsync($"--data-dir={data.Path}");
         Assert.Equal("new\n1\n", await Etcdctl.RunAsync(server, "get new"));
     }
@@ -122,7 +122,7 @@ public sealed class TakeoverRefusalTests
     }
 
     // As the port does on which members of etcd talk to each other.
-    private static async Task AnswerAsync(TcpListener peer)
+    private static async Task RespondAsync(TcpListener peer)
     {
         using TcpClient client = await peer.AcceptTcpClientAsync();
         await using NetworkStream stream = client.GetStream();

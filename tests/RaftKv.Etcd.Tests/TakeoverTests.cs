@@ -37,13 +37,13 @@ public sealed class TakeoverTests
     [Theory]
     [InlineData("3.7.0", "can be taken over: true")]
     [InlineData("3.8.0", "is from etcd 3.8.0, but this release supports files up to 3.7")]
-    public async Task Snapshots_of_etcd_versions_up_to_3_7_are_supported(string version, string answer)
+    public async Task Snapshots_of_etcd_versions_up_to_3_7_are_supported(string version, string response)
     {
         using EtcdSample sample = new("snapshot-3.5.30");
         (string snapshot, string restored) = (Path.Combine(sample.Root, "snapshot.db"), $"--data-dir={Path.Combine(sample.Root, "restored")}");
         LaterEtcd.ConvertDatabase(snapshot, version, hasDigest: true);
         await Tool.SucceedAsync("snapshot", "restore", snapshot, restored);
-        Assert.Contains(answer, (await Tool.RunAsync("check-etcd", restored)).Output, StringComparison.Ordinal);
+        Assert.Contains(response, (await Tool.RunAsync("check-etcd", restored)).Output, StringComparison.Ordinal);
     }
 
     private static Dictionary<string, byte[]> Files(string root) => Directory.GetFiles(Path.Combine(root, "member"), "*", SearchOption.AllDirectories)

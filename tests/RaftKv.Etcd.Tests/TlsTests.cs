@@ -42,7 +42,7 @@ public sealed class TlsTests
             new[] { ("client", " revoked"), ("expired", "not valid now"), ("elsewhere", "not for localhost"), ("serving", "NotValidForUsage") })
         {
             Assert.Null(await ConnectAsync(server, files, name));
-            await server.SaysAsync(reason);
+            await server.ReportsAsync(reason);
         }
         Assert.NotNull(await ConnectAsync(server, files, "peer"));
         File.Delete(files["revoked.crl"]);
@@ -59,11 +59,11 @@ public sealed class TlsTests
         File.CreateSymbolicLink(files["tls.crt"], files["server.crt"]);
         File.CreateSymbolicLink(files["tls.key"], files["server.key"]);
         await using TestServer server = await TestServer.StartSecureAsync(files, $"--cert-file={files["tls.crt"]}", $"--key-file={files["tls.key"]}");
-        await server.SaysAsync("tls.crt expired at");
+        await server.ReportsAsync("tls.crt expired at");
 
         File.Move(files["renewed.crt"], files["server.crt"], overwrite: true);
         Assert.Equal("CN=server", (await ConnectAsync(server, files))?.Subject);
-        await server.SaysAsync("are not a certificate and its key");
+        await server.ReportsAsync("are not a certificate and its key");
         File.Move(files["renewed.key"], files["server.key"], overwrite: true);
         Assert.Equal("CN=renewed", (await ConnectAsync(server, files))?.Subject);
     }
@@ -88,15 +88,15 @@ public sealed class TlsTests
     [InlineData("localhost", "--peer-cert-allowed-cn=peer,caller", "ready to serve")]
     [InlineData("localhost", "--peer-cert-allowed-cn=peer", "common name 'caller', not peer")]
     [InlineData("127.0.0.1", "--peer-cert-allowed-hostname=localhost", "is not for localhost")]
-    public async Task A_connecting_peer_is_verified_by_its_CA_address_and_name(string host, string flag, string said)
+    public async Task A_connecting_peer_is_verified_by_its_CA_address_and_name(string host, string flag, string output)
     {
         using CertificateFolder files = new();
         files.Issue("caller", host);
         TestServer[] two = TestServer.BeginTwo(
             [.. files.ServerFlags, flag],
             [.. files.ServerFlags, $"--peer-client-cert-file={files["caller.crt"]}", $"--peer-client-key-file={files["caller.key"]}"]);
-        await using TestServer judge = two[0], caller = two[1];
-        await judge.SaysAsync(said);
+        await using TestServer check = two[0], caller = two[1];
+        await check.ReportsAsync(output);
     }
 
     [Fact]
@@ -108,7 +108,7 @@ public sealed class TlsTests
             [.. files.ServerFlags, "--peer-skip-client-san-verification"],
             [.. files.ServerFlags, $"--peer-cert-file={files["other.crt"]}", $"--peer-key-file={files["other.key"]}"]);
         await using TestServer dialer = two[0], dialed = two[1];
-        await dialer.SaysAsync("is for 127.0.0.9, not for 127.0.0.1");
+        await dialer.ReportsAsync("is for 127.0.0.9, not for 127.0.0.1");
     }
 
     [Fact]
@@ -117,7 +117,7 @@ public sealed class TlsTests
         string[] flags = ["--auto-tls", "--peer-auto-tls"];
         TestServer[] two = TestServer.BeginTwo(flags, flags);
         await using TestServer server = two[0], other = two[1];
-        await server.SaysAsync("serving client traffic securely");
+        await server.ReportsAsync("serving client traffic securely");
         string made = Path.Combine(server.DataDirectory, "fixtures", "client", "cert.pem");
         Assert.Equal((0, "OK\n"), await Programs.RunAsync("etcdctl", "", $"--endpoints={server.Url}", $"--cacert={made}", "put", "a", "b"));
     }

@@ -19,16 +19,16 @@ public sealed class WatchTests
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = new Etcdserverpb.Watch.WatchClient(channel).Watch();
         for (int i = 0; i < Watches; i++)
         {
-            await AskAsync(stream, new WatchCreateRequest { Key = Bytes("shared") });
+            await QueryAsync(stream, new WatchCreateRequest { Key = Bytes("shared") });
             Assert.Equal((true, i), ((await NextAsync(stream)).Created, stream.ResponseStream.Current.WatchId));
         }
         long revision = await PutAsync(channel, "shared", "1");
-        HashSet<long> told = [];
-        while (told.Count < Watches)
+        HashSet<long> reported = [];
+        while (reported.Count < Watches)
         {
             WatchResponse response = await NextAsync(stream);
             Assert.Equal(revision, response.Events.Single().Kv.ModRevision);
-            Assert.True(told.Add(response.WatchId));
+            Assert.True(reported.Add(response.WatchId));
         }
 
         await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
@@ -45,7 +45,7 @@ public sealed class WatchTests
             server.Url, new GrpcChannelOptions { MaxReceiveMessageSize = null, MaxSendMessageSize = null });
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = new Etcdserverpb.Watch.WatchClient(channel).Watch();
         // The pairs before the changes make the answer twice as large as the largest request.
-        await AskAsync(stream, new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l"), Fragment = true, PrevKv = true });
+        await QueryAsync(stream, new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l"), Fragment = true, PrevKv = true });
         await NextAsync(stream);
         TxnRequest large = new();
         for (int i = 0; i < Keys; i++)
@@ -76,19 +76,19 @@ public sealed class WatchTests
         await new KV.KVClient(channel).CompactAsync(new CompactionRequest { Revision = revision });
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = new Etcdserverpb.Watch.WatchClient(channel).Watch();
 
-        await AskAsync(stream, new WatchCreateRequest { Key = Bytes("k"), StartRevision = 2 });
+        await QueryAsync(stream, new WatchCreateRequest { Key = Bytes("k"), StartRevision = 2 });
         Assert.True((await NextAsync(stream)).Created);
         WatchResponse end = await NextAsync(stream);
         Assert.Equal((0, true, revision), (end.WatchId, end.Canceled, end.CompactRevision));
 
-        await AskAsync(stream, new WatchCreateRequest { Key = Bytes("k"), StartRevision = revision });
+        await QueryAsync(stream, new WatchCreateRequest { Key = Bytes("k"), StartRevision = revision });
         Assert.True((await NextAsync(stream)).Created);
         Assert.Equal(revision, (await NextAsync(stream)).Events.Single().Kv.ModRevision);
     }
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
-    private static Task AskAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, WatchCreateRequest watch) =>
+    private static Task QueryAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, WatchCreateRequest watch) =>
         stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = watch });
 
     private static async Task<WatchResponse> NextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream)

@@ -84,7 +84,7 @@ public sealed class EtcdDirectoryTests
         EtcdLogEntry[] entries;
         using (EtcdDirectory written = EtcdDirectory.Open(directory))
             entries = [.. written.Log.Entries];
-        using (FileStream file = File.Create(Path.Combine(directory, "member/wal", EtcdLogWriter.FirstName)))
+        using (FileStream file = File.Create(Path.Combine(directory, "member/wal", EtcdLogWriter.FirstSegmentName)))
         {
             EtcdLogWriter log = new(file);
             log.Begin(self, 9);

@@ -91,7 +91,7 @@ public sealed class LivedLogTests : IDisposable
 
     private void Write(Action<EtcdLogWriter> fill)
     {
-        using FileStream file = File.Create(Path.Combine(_directory, "member/wal", EtcdLogWriter.FirstName));
+        using FileStream file = File.Create(Path.Combine(_directory, "member/wal", EtcdLogWriter.FirstSegmentName));
         EtcdLogWriter log = new(file);
         log.Begin(1, 9);
         fill(log);

@@ -114,12 +114,12 @@ public sealed class VersionSorterTests : IDisposable
     // Three changes have the same revision, and each fifth is a deletion.
     private static void Write(KeyWriter writer, int at)
     {
-        (long, int) place = (at / 3, at % 3);
+        (long, int) location = (at / 3, at % 3);
         byte[] key = Encoding.ASCII.GetBytes($"key {at}");
         if (at % 5 == 0)
-            writer.Delete(place, key);
+            writer.Delete(location, key);
         else
-            writer.Put(place, key, new byte[at % 1000 == 1 ? 30_000 : at % 90], at, 1, 0);
+            writer.Put(location, key, new byte[at % 1000 == 1 ? 30_000 : at % 90], at, 1, 0);
     }
 
     // The database, from its measured layout, as text.

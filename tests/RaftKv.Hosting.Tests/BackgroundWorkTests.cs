@@ -121,7 +121,7 @@ public sealed partial class BackgroundWorkTests : IAsyncDisposable
         IPEndPoint address = FreePorts.Pick(1)[0];
         WebApplicationBuilder builder = WebApplication.CreateBuilder();
         builder.Logging.ClearProviders();
-        builder.AddRaftKv(static options => (options.InMemory, options.RequestTimeout) = (true, Until.Patience)).Services.AddEtcdApi();
+        builder.AddRaftKv(static options => (options.InMemory, options.RequestTimeout) = (true, Until.WaitLimit)).Services.AddEtcdApi();
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
         _server = builder.Build();
         _server.MapEtcdApi();

@@ -27,7 +27,7 @@ public sealed class BlockingCallTests
 
         Task calls = isDispatcher ? Dispatcher.CreateDefault().InvokeAsync(() => Call(host.Services)) : exclusive.StartNew(() => Call(host.Services));
 
-        await calls.WaitAsync(Until.Patience);
+        await calls.WaitAsync(Until.WaitLimit);
     }
 
     private static void Call(IServiceProvider services)

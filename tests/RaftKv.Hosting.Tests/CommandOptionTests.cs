@@ -8,13 +8,14 @@ namespace RaftKv.Hosting.Tests;
 /// <summary>Every command of <c>raftkv</c>, found in its command tree, refuses what it does not understand before it does anything.</summary>
 public sealed class CommandOptionTests
 {
-    public static TheoryData<string> Commands => [.. Leaves(ToolCommands.Unconnected(), "").Select(leaf => leaf.Name), "serve", "version", "help"];
+    public static TheoryData<string> Commands =>
+        [.. Leaves(ToolCommands.CreateWithoutOutput(), "").Select(leaf => leaf.Name), "serve", "version", "help"];
 
     [Theory]
     [MemberData(nameof(Commands))]
     public async Task An_unknown_option_is_rejected_in_any_position(string name)
     {
-        int arguments = Leaves(ToolCommands.Unconnected(), "").FirstOrDefault(leaf => leaf.Name == name).Command?.Arguments.Count ?? 0;
+        int arguments = Leaves(ToolCommands.CreateWithoutOutput(), "").FirstOrDefault(leaf => leaf.Name == name).Command?.Arguments.Count ?? 0;
         foreach (string option in (string[])["--bogus", "--bogus=1", "-bogus"])
         {
             for (int given = 0; given <= arguments; given++)
@@ -55,11 +56,11 @@ public sealed class CommandOptionTests
     [InlineData("RAFTKV_BACKUP_FOLDER", "write ETCD_BACKUP_FOLDER")]
     [InlineData("RaftKv__Restore__Folder", "write ETCD_RESTORE_FOLDER")]
     [InlineData("RAFTKV_CLIENT_CERT_AUTH", "write ETCD_CLIENT_CERT_AUTH")]
-    public void The_server_rejects_a_backup_or_security_variable_with_the_RAFTKV_prefix(string name, string said)
+    public void The_server_rejects_a_backup_or_security_variable_with_the_RAFTKV_prefix(string name, string output)
     {
         SettingsException refused = Assert.Throws<SettingsException>(() => SettingsReader.Read([], new Hashtable { [name] = "1" }));
 
-        Assert.Contains(said, refused.Message, StringComparison.Ordinal);
+        Assert.Contains(output, refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -69,7 +70,7 @@ public sealed class CommandOptionTests
 
         ServerSettings settings = new(SettingsReader.Read(["--data-dir=data", "--backup-folder=data/backups"], variables));
 
-        Assert.Equal(("RAFTKV_DATA_DIR", "data/backups"), (Assert.Single(settings.WithoutEffect).Name, settings.ExposedBackups));
+        Assert.Equal(("RAFTKV_DATA_DIR", "data/backups"), (Assert.Single(settings.WithoutEffect).Name, settings.BackupFolderInDataDirectory));
     }
 
     // With these variables a command that does run fails with exit code 1, before it connects.

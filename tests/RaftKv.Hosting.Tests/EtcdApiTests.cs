@@ -31,10 +31,10 @@ public sealed class EtcdApiTests
         await application.StartAsync(TestContext.Current.CancellationToken);
 
         using HttpClient client = new();
-        using HttpResponseMessage answer = await client.PostAsJsonAsync(
+        using HttpResponseMessage response = await client.PostAsJsonAsync(
             $"http://{address}/v3/kv/put", new { key = "greeting"u8.ToArray(), value = "hello"u8.ToArray() }, TestContext.Current.CancellationToken);
 
-        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
         Assert.Equal("hello", (await application.Services.GetRequiredService<IKeyValueStore>().GetAsync("greeting"))?.ValueText);
         await application.StopAsync(TestContext.Current.CancellationToken);
     }

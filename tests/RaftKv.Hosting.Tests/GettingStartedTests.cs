@@ -33,10 +33,12 @@ public sealed partial class GettingStartedTests
         Directory.CreateDirectory(Path.Combine(folder.Path, "empty"));
         string printed = await PackageFeed.RunAsync("bash", ["../steps.sh"], Path.Combine(folder.Path, "empty"));
 
-        string[] answers = StepEnd().Split(printed);
+        string[] responses = StepEnd().Split(printed);
         for (int i = 0; i < steps.Count; i++)
         {
-            string[] lines = i < answers.Length ? answers[i].Split('\n', StringSplitOptions.RemoveEmptyEntries) : ["nothing: the shell had ended"];
+            string[] lines = i < responses.Length
+                ? responses[i].Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                : ["nothing: the shell had ended"];
             if (steps[i].Printed.Length > 0 && !steps[i].Matches(lines))
                 Assert.Fail($"$ {steps[i].Command}\nprinted\n{string.Join('\n', lines)}\n\nAll of it:\n{printed}\n{Logs(folder.Path)}");
         }
@@ -63,8 +65,8 @@ public sealed partial class GettingStartedTests
     {
         Dictionary<string, int> free = [];
         string[] named = [.. Port().Matches(page).Select(port => port.Value).Distinct()];
-        foreach ((string port, System.Net.IPEndPoint place) in named.Zip(FreePorts.Pick(named.Length)))
-            free.Add(port, place.Port);
+        foreach ((string port, System.Net.IPEndPoint location) in named.Zip(FreePorts.Pick(named.Length)))
+            free.Add(port, location.Port);
         return Port().Replace(page, port => free[port.Value].ToString(CultureInfo.InvariantCulture));
     }
 

@@ -135,12 +135,12 @@ public sealed class HealthTests
         await using TestHost first = await StartMemberAsync(one, 1, members);
         await using TestHost second = await StartMemberAsync(two, 2, members);
         await using (TestHost third = await StartMemberAsync(three, 3, members))
-            await UntilSaysAsync(third, HealthStatus.Healthy, "has 3 voters and tolerates 1 more failure.");
+            await UntilReportsAsync(third, HealthStatus.Healthy, "has 3 voters and tolerates 1 more failure.");
 
         foreach (TestHost host in (TestHost[])[first, second])
-            await UntilSaysAsync(host, HealthStatus.Degraded, "tolerates no more failures. Unreachable voters (member 3)");
+            await UntilReportsAsync(host, HealthStatus.Degraded, "tolerates no more failures. Unreachable voters (member 3)");
 
-        static Task UntilSaysAsync(TestHost host, HealthStatus status, string words) => Until.True(
+        static Task UntilReportsAsync(TestHost host, HealthStatus status, string words) => Until.True(
             async () => await CheckAsync(host) is var report && report.Status == status
                 && report.Entries["raftkv-quorum"].Description!.Contains(words, StringComparison.Ordinal),
             $"the checks are {status}");

@@ -37,7 +37,7 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
     /// <summary>Starts two members, and a third that joins when they have released their logs, and gets the state.</summary>
     public async Task GrowAsync()
     {
-        await StartFoundersAsync(2);
+        await StartInitialMembersAsync(2);
         await Until.True(
             async () =>
             {
@@ -47,17 +47,17 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
             },
             "the members release their logs");
         await StartAsync(3, options => (options.NodeId, options.JoinThrough, options.Address) = (3, $"{Addresses[0]}", $"{Addresses[2]}"));
-        await UntilSaidAsync("Node 3, group 0 installed a snapshot");
+        await UntilReportedAsync("Node 3, group 0 installed a snapshot");
         await UntilThreeVoteAsync();
     }
 
-    public async Task StartFoundersAsync(int count)
+    public async Task StartInitialMembersAsync(int count)
     {
         foreach (int member in Enumerable.Range(1, count))
-            await StartFounderAsync(member, count);
+            await StartInitialMemberAsync(member, count);
     }
 
-    public Task StartFounderAsync(int member, int count)
+    public Task StartInitialMemberAsync(int member, int count)
     {
         string members = string.Join(',', Enumerable.Range(1, count).Select(id => $"{id}={Addresses[id - 1]}"));
         return StartAsync(member, options => (options.NodeId, options.Members) = (member, members));
@@ -73,7 +73,7 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
         builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, Addresses[member - 1]));
         builder.AddRaftKv(options =>
         {
-            (options.DataDirectory, options.SharedSecret, options.RequestTimeout) = ($"{member}", Secret, Until.Patience);
+            (options.DataDirectory, options.SharedSecret, options.RequestTimeout) = ($"{member}", Secret, Until.WaitLimit);
             (options.CheckpointBytes, options.LogSegmentBytes, options.LogBytesKeptMax) = (64 * 1024, 64 * 1024, 0);
             // The last members have nobody to hand over to.
             options.StopTimeout = TimeSpan.FromSeconds(0.2);
@@ -102,9 +102,9 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
     public Task UntilThreeVoteAsync() => Until.True(
         () => _running.Keys.All(id => this[id].Members.List().Count(member => member.Kind == MemberKind.Voter) == 3), "three vote");
 
-    public bool Said(string words) => Log.Lines.Any(line => line.Contains(words, StringComparison.Ordinal));
+    public bool Reported(string words) => Log.Lines.Any(line => line.Contains(words, StringComparison.Ordinal));
 
-    public Task UntilSaidAsync(string words) => Until.True(() => Said(words), $"the log says '{words}'");
+    public Task UntilReportedAsync(string words) => Until.True(() => Reported(words), $"the log says '{words}'");
 
     public async ValueTask DisposeAsync()
     {

@@ -61,17 +61,17 @@ public sealed class HttpPortTests
                 await store.PutAsync("request", "v");
             }),
         };
-        await cluster.StartFoundersAsync(3);
+        await cluster.StartInitialMembersAsync(3);
         await cluster.UntilThreeVoteAsync();
         leader = (int)(await cluster[1].WaitForLeaderAsync(Token)).Value;
         using HttpClient client = ClientFor(protocols);
-        Task<string> answer = client.GetStringAsync(new Uri($"http://{cluster.Addresses[leader - 1]}/"), Token);
-        await arrived.Task.WaitAsync(Until.Patience, Token);
+        Task<string> response = client.GetStringAsync(new Uri($"http://{cluster.Addresses[leader - 1]}/"), Token);
+        await arrived.Task.WaitAsync(Until.WaitLimit, Token);
         KeyValueStore stopped = cluster[leader];
 
-        await cluster.StopAsync(leader).WaitAsync(Until.Patience, Token);
+        await cluster.StopAsync(leader).WaitAsync(Until.WaitLimit, Token);
 
-        await answer;
+        await response;
         Assert.NotEqual(Role.Leader, stopped.Status.Role);
         Assert.NotNull(await cluster[(leader % 3) + 1].GetAsync("request", cancellationToken: Token));
         Assert.NotNull(await cluster[(leader % 3) + 1].GetAsync("service", cancellationToken: Token));
@@ -107,22 +107,22 @@ public sealed class HttpPortTests
                 });
             },
         };
-        await cluster.StartFoundersAsync(3);
+        await cluster.StartInitialMembersAsync(3);
         await cluster.UntilThreeVoteAsync();
         using HttpClient client = ClientFor(protocols);
         Task<string> open = client.GetStringAsync(new Uri($"http://{cluster.Addresses[2]}/open"), Token);
-        await arrived.Task.WaitAsync(Until.Patience, Token);
+        await arrived.Task.WaitAsync(Until.WaitLimit, Token);
         KeyValueStore draining = cluster[3];
 
         Task stopping = cluster.StopAsync(3);
         try
         {
-            await closing.Task.WaitAsync(Until.Patience, Token);
+            await closing.Task.WaitAsync(Until.WaitLimit, Token);
             await Assert.ThrowsAsync<HttpRequestException>(() => client.GetAsync(new Uri($"http://{cluster.Addresses[2]}/new"), Token));
             await RestartAsLeaderAsync(cluster, 1, draining);
             released.SetResult();
             await open;
-            await serviceStops.Task.WaitAsync(Until.Patience, Token);
+            await serviceStops.Task.WaitAsync(Until.WaitLimit, Token);
             await RestartAsLeaderAsync(cluster, 2, draining);
         }
         finally
@@ -131,7 +131,7 @@ public sealed class HttpPortTests
             serviceReleased.SetResult();
         }
 
-        await stopping.WaitAsync(Until.Patience, Token);
+        await stopping.WaitAsync(Until.WaitLimit, Token);
         Assert.NotNull(await cluster[1].GetAsync("request", cancellationToken: Token));
         Assert.NotNull(await cluster[1].GetAsync("service", cancellationToken: Token));
         using TcpClient late = new();
@@ -158,10 +158,10 @@ public sealed class HttpPortTests
                 return Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, context.RequestAborted);
             }),
         };
-        await cluster.StartFoundersAsync(1);
+        await cluster.StartInitialMembersAsync(1);
         using HttpClient client = new();
         Task<string> open = client.GetStringAsync(new Uri($"http://{cluster.Addresses[0]}/open"), Token);
-        await arrived.Task.WaitAsync(Until.Patience, Token);
+        await arrived.Task.WaitAsync(Until.WaitLimit, Token);
         using TcpClient idle = new();
         await idle.ConnectAsync(cluster.Addresses[0], Token);
         await idle.GetStream().WriteAsync("GET / HTTP/1.1\r\nHost: shop\r\n\r\n"u8.ToArray(), Token);
@@ -171,11 +171,11 @@ public sealed class HttpPortTests
 
         Task stopping = cluster.StopAsync(1, timeout.Token);
 
-        await response.ReadToEndAsync(Token).WaitAsync(Until.Patience, Token);
+        await response.ReadToEndAsync(Token).WaitAsync(Until.WaitLimit, Token);
         Assert.False(open.IsCompleted);
         await timeout.CancelAsync();
         await Assert.ThrowsAsync<HttpRequestException>(() => open);
-        await stopping.WaitAsync(Until.Patience, Token);
+        await stopping.WaitAsync(Until.WaitLimit, Token);
     }
 
     [Fact]
@@ -198,15 +198,15 @@ public sealed class HttpPortTests
                 return Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, context.RequestAborted);
             }),
         };
-        await cluster.StartFoundersAsync(3);
+        await cluster.StartInitialMembersAsync(3);
         await cluster.UntilThreeVoteAsync();
         await Until.True(() => leads.Any(static lead => lead.Task.IsCompleted), "a replica runs the job");
         int holder = Array.FindIndex(leads, static lead => lead.Task.IsCompleted);
         using HttpClient client = new();
         Task<string> open = client.GetStringAsync(new Uri($"http://{cluster.Addresses[holder]}/open"), Token);
-        await arrived.Task.WaitAsync(Until.Patience, Token);
+        await arrived.Task.WaitAsync(Until.WaitLimit, Token);
 
-        await cluster.StopAsync(holder + 1, new CancellationToken(canceled: true)).WaitAsync(Until.Patience, Token);
+        await cluster.StopAsync(holder + 1, new CancellationToken(canceled: true)).WaitAsync(Until.WaitLimit, Token);
 
         await Assert.ThrowsAsync<HttpRequestException>(() => open);
         await Until.True(() => leads.Count(static lead => lead.Task.IsCompleted) == 2, "another replica runs the job");
@@ -225,12 +225,12 @@ public sealed class HttpPortTests
                 builder.WebHost.UseKestrel();
             },
         };
-        await cluster.StartFoundersAsync(3);
+        await cluster.StartInitialMembersAsync(3);
         await cluster.UntilThreeVoteAsync();
         int leader = (int)(await cluster[1].WaitForLeaderAsync(Token)).Value;
         KeyValueStore stopped = cluster[leader];
 
-        await cluster.StopAsync(leader).WaitAsync(Until.Patience, Token);
+        await cluster.StopAsync(leader).WaitAsync(Until.WaitLimit, Token);
 
         Assert.NotEqual(Role.Leader, stopped.Status.Role);
     }
@@ -243,12 +243,12 @@ public sealed class HttpPortTests
         for (int member = 1; member <= 4; member++)
         {
             await cluster.StartAsync(member, options => (options.Peers, options.ReplaceVoterAfter, options.StopTimeout) =
-                (peers, TimeSpan.FromHours(1), member == 1 ? Until.Patience : options.StopTimeout));
+                (peers, TimeSpan.FromHours(1), member == 1 ? Until.WaitLimit : options.StopTimeout));
             if (member >= 3)
                 await cluster.UntilThreeVoteAsync();
         }
         await cluster[4].PutAsync("k", "v", cancellationToken: Token);
-        Assert.False(cluster.Said("no other member here"));
+        Assert.False(cluster.Reported("no other member here"));
 
         await cluster.StopAsync(1);
 
@@ -264,8 +264,8 @@ public sealed class HttpPortTests
         using TcpListener paused = new(cluster.Addresses[0]);
         paused.Start();
 
-        await cluster.StartFounderAsync(2, 3);
-        await cluster.StartFounderAsync(3, 3);
+        await cluster.StartInitialMemberAsync(2, 3);
+        await cluster.StartInitialMemberAsync(3, 3);
 
         KeyValueStore[] empty = [cluster[2], cluster[3]];
         await Until.True(
@@ -283,10 +283,10 @@ public sealed class HttpPortTests
             Configure = static (member, builder) => builder.Services.Configure<RaftKvOptions>(options => options.SharedSecret += member),
         };
 
-        await cluster.StartFoundersAsync(2);
+        await cluster.StartInitialMembersAsync(2);
 
-        await cluster.UntilSaidAsync("it has another shared secret");
-        Assert.False(cluster.Said("accepted a connection from member"));
+        await cluster.UntilReportedAsync("it has another shared secret");
+        Assert.False(cluster.Reported("accepted a connection from member"));
     }
 
     [Fact]
@@ -298,9 +298,9 @@ public sealed class HttpPortTests
             Map = static _ => { },
         };
 
-        await cluster.StartFoundersAsync(2);
+        await cluster.StartInitialMembersAsync(2);
 
-        await cluster.UntilSaidAsync("HTTP status 404: that application must call UseHttpPort");
+        await cluster.UntilReportedAsync("HTTP status 404: that application must call UseHttpPort");
         await cluster[2].PutAsync("in", "memory", cancellationToken: Token);
     }
 
@@ -331,7 +331,7 @@ public sealed class HttpPortTests
     private static async Task RestartAsLeaderAsync(HttpCluster cluster, int member, KeyValueStore draining)
     {
         await cluster.StopAsync(member);
-        await cluster.StartFounderAsync(member, 3);
+        await cluster.StartInitialMemberAsync(member, 3);
         await cluster[member].Members.MoveLeaderAsync(new NodeId(member), Token);
         await Until.True(() => draining.Leader == new NodeId(member), "the draining replica follows the new leader");
     }

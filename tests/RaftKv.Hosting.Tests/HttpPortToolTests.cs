@@ -15,7 +15,7 @@ public sealed class HttpPortToolTests
     public async Task The_tool_reaches_all_members_through_one_URL_and_needs_the_secret(HttpProtocols protocols, string scheme)
     {
         await using HttpCluster cluster = new(protocols, scheme == "https");
-        await cluster.StartFoundersAsync(2);
+        await cluster.StartInitialMembersAsync(2);
         Dictionary<string, string> variables =
             new() { ["RAFTKV_PEERS"] = $"{scheme}://{cluster.Addresses[0]}", ["RAFTKV_SECRET"] = HttpCluster.Secret };
         async Task<string> RunAsync(int exitCode, params string[] command)

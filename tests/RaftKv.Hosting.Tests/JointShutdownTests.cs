@@ -30,7 +30,7 @@ public sealed class JointShutdownTests : IAsyncDisposable
         await Task.WhenAll(_hosts.Where(host => host != slow).Select(host => StopAndWaitUntilItStaysAsync(host, CancellationToken.None)));
         PutResult last = await slow.Store.PutAsync("order", "accepted while draining");
         await slow.Host.StopAsync(CancellationToken.None);
-        await Task.WhenAll(_hosts.Select(static host => host.Store.Completion)).WaitAsync(Until.Patience);
+        await Task.WhenAll(_hosts.Select(static host => host.Store.Completion)).WaitAsync(Until.WaitLimit);
 
         Assert.InRange(RestorePoint.Find(new RestoreOptions { Folder = Backups }).Revision, last.Revision, long.MaxValue);
     }
@@ -46,7 +46,7 @@ public sealed class JointShutdownTests : IAsyncDisposable
 
         await timeout.CancelAsync();
 
-        await Task.WhenAll(_hosts[..2].Select(static host => host.Store.Completion)).WaitAsync(Until.Patience);
+        await Task.WhenAll(_hosts[..2].Select(static host => host.Store.Completion)).WaitAsync(Until.WaitLimit);
     }
 
     public async ValueTask DisposeAsync()

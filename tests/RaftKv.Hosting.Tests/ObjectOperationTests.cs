@@ -41,7 +41,7 @@ public sealed class ObjectOperationTests
 
         await Until.True(() => host.Log.Lines.Count(line => line.Contains("has no command 'Note'", StringComparison.Ordinal)) > 1, "the job fails");
         using ReplicatedObject<Bank> newer = host.Store.OpenObject<Bank, BankJson>("bank");
-        Assert.Equal(1, await host.Services.GetRequiredService<Audit>().Notes.Task.WaitAsync(Until.Patience, Token));
+        Assert.Equal(1, await host.Services.GetRequiredService<Audit>().Notes.Task.WaitAsync(Until.WaitLimit, Token));
         Assert.False(host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.IsCancellationRequested);
     }
 

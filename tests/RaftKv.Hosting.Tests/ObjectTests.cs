@@ -111,9 +111,9 @@ public sealed class ObjectTests
         using HttpClient client = new();
         foreach (string call in (string[])["range", "put", "deleterange"])
         {
-            using HttpResponseMessage answer =
+            using HttpResponseMessage response =
                 await client.PostAsJsonAsync($"http://{address}/v3/kv/{call}", new { key = stored.Key.ToArray() }, Token);
-            Assert.Equal(HttpStatusCode.Forbidden, answer.StatusCode);
+            Assert.Equal(HttpStatusCode.Forbidden, response.StatusCode);
         }
         await application.StopAsync(Token);
     }

@@ -25,8 +25,8 @@ public sealed class OptionsTests
     {
         IPEndPoint[] both = [new(IPAddress.Loopback, 7002), new(IPAddress.IPv6Loopback, 7003)];
 
-        Assert.Equal(both, Setup(new() { ["AlsoListen"] = "localhost:7002, [::1]:7003" }).Make(null).AlsoListen);
-        Assert.Equal(both, Setup(new() { ["AlsoListen:0"] = "127.0.0.1:7002", ["AlsoListen:1"] = "[::1]:7003" }).Make(null).AlsoListen);
+        Assert.Equal(both, Setup(new() { ["AlsoListen"] = "localhost:7002, [::1]:7003" }).CreateOptions(null).AlsoListen);
+        Assert.Equal(both, Setup(new() { ["AlsoListen:0"] = "127.0.0.1:7002", ["AlsoListen:1"] = "[::1]:7003" }).CreateOptions(null).AlsoListen);
     }
 
     [Fact]
@@ -34,7 +34,7 @@ public sealed class OptionsTests
     {
         using TemporaryFolder root = new();
         Directory.CreateDirectory(Path.Combine(root.Path, "~", "data"));
-        IReadOnlyList<string> Mistakes(RaftKvOptions options) => new StoreSetup(options, root.Path, "host").FindMistakes();
+        IReadOnlyList<string> Mistakes(RaftKvOptions options) => new StoreSetup(options, root.Path, "host").FindErrors();
 
         Assert.Empty(Mistakes(new() { DataDirectory = "~/data" }));
         Assert.Single(Mistakes(new() { DataDirectory = "~/other" }));
@@ -67,8 +67,8 @@ public sealed class OptionsTests
                 _ => option.PropertyType == typeof(string) ? Path.GetFullPath("/other") : "77",
             };
 
-            KeyValueStoreOptions store = Setup(new() { [option.Name] = text }).Make(null);
-            object node = typeof(KeyValueStoreOptions).GetMethod("ForNode", BindingFlags.NonPublic | BindingFlags.Instance)!
+            KeyValueStoreOptions store = Setup(new() { [option.Name] = text }).CreateOptions(null);
+            object node = typeof(KeyValueStoreOptions).GetMethod("ToNodeOptions", BindingFlags.NonPublic | BindingFlags.Instance)!
                 .Invoke(store, [Type.Missing])!;
 
             Assert.Equal(text, $"{Value(option.Name, store)}");
@@ -84,17 +84,17 @@ public sealed class OptionsTests
         {
             ["backup:folder"] = "saved", ["Backup:Interval"] = "00:00:05",
             ["Restore:Folder"] = "/old", ["Restore:Time"] = "1970-01-01T01:00:00+01:00",
-        }).Make(null);
+        }).CreateOptions(null);
 
         Assert.Equal(new BackupOptions { Folder = Path.GetFullPath("/app/saved"), Interval = TimeSpan.FromSeconds(5) }, store.Backup);
         Assert.Equal(new RestoreOptions { Folder = Path.GetFullPath("/old"), Time = DateTimeOffset.UnixEpoch }, store.Restore);
-        Assert.Null(Setup(new() { ["Restore:Folder"] = "" }).Make(null).Restore);
+        Assert.Null(Setup(new() { ["Restore:Folder"] = "" }).CreateOptions(null).Restore);
     }
 
     [Fact]
     public void An_unconfigured_store_is_a_single_member()
     {
-        KeyValueStoreOptions store = Setup([]).Make(null);
+        KeyValueStoreOptions store = Setup([]).CreateOptions(null);
 
         Assert.Equal((new NodeId(1), null, 0), (store.NodeId, store.Listen, store.Members.Count));
         Assert.Equal(Path.GetFullPath("/app/data/raftkv-1"), store.DataDirectory);
@@ -103,7 +103,7 @@ public sealed class OptionsTests
     [Fact]
     public void Replicas_with_one_configuration_derive_their_IDs_from_their_host_names()
     {
-        KeyValueStoreOptions store = Setup(new() { ["Members"] = Trio }, hostName: "orders-1").Make(null);
+        KeyValueStoreOptions store = Setup(new() { ["Members"] = Trio }, hostName: "orders-1").CreateOptions(null);
 
         Assert.Equal((new NodeId(2), new IPEndPoint(IPAddress.Any, 7001)), (store.NodeId, store.Listen));
         Assert.Equal(new DnsEndPoint("orders-2.orders", 7001), store.Members[new NodeId(3)]);
@@ -134,12 +134,12 @@ public sealed class OptionsTests
         + "db1.example:7001.")]
     [InlineData("CertificateFile=a.pem", "RaftKv:CertificateKeyFile and RaftKv:TrustedRootsFile is missing: TLS needs the certificate, its key and "
         + "the trusted roots.")]
-    public void Each_configuration_error_names_the_key_and_the_fix(string settings, string said)
+    public void Each_configuration_error_names_the_key_and_the_fix(string settings, string output)
     {
         Dictionary<string, string?> pairs = settings.Split(' ').Select(pair => pair.Split('=', 2))
             .ToDictionary(pair => pair[0], pair => (string?)pair[1]);
 
-        Assert.Equal(said, Setup(pairs).FindMistakes()[0]);
+        Assert.Equal(output, Setup(pairs).FindErrors()[0]);
     }
 
     [Theory]
@@ -151,10 +151,10 @@ public sealed class OptionsTests
     [InlineData("//3Zq/8vTn1xWb0yLr5/HdC7mPa2uEj9", false)]
     public void A_path_is_refused_as_the_backup_key_but_base64_with_slashes_is_accepted(string key, bool isPath)
     {
-        string said = string.Concat(Setup(new() { ["BackupEncryptionKey"] = key }).FindMistakes());
+        string output = string.Concat(Setup(new() { ["BackupEncryptionKey"] = key }).FindErrors());
 
-        Assert.Equal(isPath, said.Contains("looks like the path of a file", StringComparison.Ordinal));
-        Assert.DoesNotContain(key, said, StringComparison.Ordinal);
+        Assert.Equal(isPath, output.Contains("looks like the path of a file", StringComparison.Ordinal));
+        Assert.DoesNotContain(key, output, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -165,10 +165,10 @@ public sealed class OptionsTests
     {
         foreach (string key in (string[])["Backup", "Backup:Keep", "Restore:Time", "NodeId", "RequestTimeout", "Listen", "JoinThrough", "Members"])
         {
-            string said = string.Concat(Setup(new() { [key] = secret }).FindMistakes());
+            string output = string.Concat(Setup(new() { [key] = secret }).FindErrors());
 
-            Assert.Contains("(not shown, as it may be a secret)", said, StringComparison.Ordinal);
-            Assert.DoesNotContain(secret, said, StringComparison.Ordinal);
+            Assert.Contains("(not shown, as it may be a secret)", output, StringComparison.Ordinal);
+            Assert.DoesNotContain(secret, output, StringComparison.Ordinal);
         }
     }
 
@@ -186,7 +186,7 @@ public sealed class OptionsTests
                 "RaftKv:CertificateFile is 'a.crt', but that file does not exist or is not accessible.", $"RaftKv:CertificateKeyFile{Hidden}",
                 $"RaftKv:TrustedRootsFile{Hidden}",
             ],
-            Setup(pairs).FindMistakes());
+            Setup(pairs).FindErrors());
     }
 
     private static StoreSetup Setup(Dictionary<string, string?> settings, string hostName = "elsewhere")

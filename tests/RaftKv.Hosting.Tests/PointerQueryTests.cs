@@ -11,7 +11,7 @@ namespace RaftKv.Hosting.Tests;
 public sealed class PointerQueryTests
 {
     // Two PTR records. Their owner is a pointer to the question, and the second name ends in a pointer into the first.
-    private static byte[] Answers(int at) =>
+    private static byte[] Responds(int at) =>
     [
         0xC0, 12, 0, 12, 0, 1, 0, 0, 0, 9, 0, 11, 4, .. "node"u8, 4, .. "test"u8, 0,
         0xC0, 12, 0, 12, 0, 1, 0, 0, 0, 9, 0, 9, 1, .. "a"u8, 4, .. "etcd"u8, 0xC0, (byte)(at + 17),
@@ -22,10 +22,10 @@ public sealed class PointerQueryTests
     [InlineData("fd00::1", "\u00010\u00010\u0001d\u0001f\u0003ip6\u0004arpa")]
     public async Task Every_name_of_the_response_is_returned(string address, string question)
     {
-        IReadOnlyList<string> names = await AskAsync(address, query =>
+        IReadOnlyList<string> names = await QueryAsync(address, query =>
         {
             Assert.Contains(question, Encoding.ASCII.GetString(query), StringComparison.Ordinal);
-            return Response(query, Answers(query.Length));
+            return Response(query, Responds(query.Length));
         });
 
         Assert.Equal(["node.test", "a.etcd.test"], names);
@@ -35,9 +35,9 @@ public sealed class PointerQueryTests
     public async Task A_truncated_looping_or_mismatched_response_yields_no_names()
     {
         for (int missing = 1; missing < 80; missing++)
-            Assert.Empty(await AskAsync("10.1.2.3", query => Response(query, Answers(query.Length))[..^missing]));
-        Assert.Empty(await AskAsync("10.1.2.3", query => Response(query, [0xC0, (byte)query.Length])));
-        Assert.Empty(await AskAsync("10.1.2.3", query => Response([(byte)~query[0], .. query[1..]], Answers(query.Length))));
+            Assert.Empty(await QueryAsync("10.1.2.3", query => Response(query, Responds(query.Length))[..^missing]));
+        Assert.Empty(await QueryAsync("10.1.2.3", query => Response(query, [0xC0, (byte)query.Length])));
+        Assert.Empty(await QueryAsync("10.1.2.3", query => Response([(byte)~query[0], .. query[1..]], Responds(query.Length))));
     }
 
     [Fact]
@@ -50,23 +50,23 @@ public sealed class PointerQueryTests
             using TcpClient client = listener.AcceptTcpClient();
             using BinaryReader reader = new(client.GetStream());
             byte[] query = reader.ReadBytes(reader.ReadBytes(2)[1]);
-            byte[] response = Response(query, Answers(query.Length));
+            byte[] response = Response(query, Responds(query.Length));
             client.GetStream().Write([0, (byte)response.Length, .. response]);
         });
 
         IReadOnlyList<string> names =
-            await AskAsync("10.1.2.3", query => [.. query[..2], 0x83, .. query[3..]], ((IPEndPoint)listener.LocalEndpoint).Port);
+            await QueryAsync("10.1.2.3", query => [.. query[..2], 0x83, .. query[3..]], ((IPEndPoint)listener.LocalEndpoint).Port);
 
-        await served.WaitAsync(Until.Patience);
+        await served.WaitAsync(Until.WaitLimit);
         Assert.Equal(["node.test", "a.etcd.test"], names);
     }
 
-    private static byte[] Response(byte[] query, byte[] answers) => [.. query[..2], 0x81, 0x80, 0, 1, 0, 2, .. query[8..], .. answers];
+    private static byte[] Response(byte[] query, byte[] responses) => [.. query[..2], 0x81, 0x80, 0, 1, 0, 2, .. query[8..], .. responses];
 
     private static Task OnThread(Action serve) =>
         Task.Factory.StartNew(serve, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    private static async Task<IReadOnlyList<string>> AskAsync(string address, Func<byte[], byte[]> respond, int port = 0)
+    private static async Task<IReadOnlyList<string>> QueryAsync(string address, Func<byte[], byte[]> respond, int port = 0)
     {
         using UdpClient server = new(new IPEndPoint(IPAddress.Loopback, port));
         Task served = OnThread(() =>
@@ -75,8 +75,8 @@ public sealed class PointerQueryTests
             byte[] response = respond(server.Receive(ref client));
             server.Send(response, client);
         });
-        IReadOnlyList<string> names = PointerQuery.Ask((IPEndPoint)server.Client.LocalEndPoint!, IPAddress.Parse(address), Until.Patience);
-        await served.WaitAsync(Until.Patience);
+        IReadOnlyList<string> names = DnsPtrQuery.Resolve((IPEndPoint)server.Client.LocalEndPoint!, IPAddress.Parse(address), Until.WaitLimit);
+        await served.WaitAsync(Until.WaitLimit);
         return names;
     }
 }

@@ -83,7 +83,7 @@ public sealed class QuotaTests
 
     private static async Task CompleteOneAsync(IKeyValueStore store)
     {
-        await using QueueItem item = (await store.Queues.TakeAsync(Queue, new WaitOptions { TimeToLive = Until.Patience }))!;
+        await using QueueItem item = (await store.Queues.TakeAsync(Queue, new WaitOptions { TimeToLive = Until.WaitLimit }))!;
         await item.CompleteAsync([Operation.Put("done", "")]);
     }
 }

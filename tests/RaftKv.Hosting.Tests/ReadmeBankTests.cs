@@ -56,12 +56,12 @@ public sealed class ReadmeBankTests : IDisposable
         using CancellationTokenSource closing = CancellationTokenSource.CreateLinkedTokenSource(Token);
         Task[] customers = [.. Enumerable.Range(0, 3).Select(replica => PayAsync(replica, closing.Token))];
         await AuditAsync();
-        Assert.Null(await AskAsync(0, "transfers", new { From = "reserve", Amount = 5 }));
+        Assert.Null(await QueryAsync(0, "transfers", new { From = "reserve", Amount = 5 }));
 
         foreach (bool empties in (bool[])[false, true])
         {
             int leader = -1;
-            await Until.True(async () => await AskAsync(leader = (leader + 1) % 3, "role") == "Leader", "one leads");
+            await Until.True(async () => await QueryAsync(leader = (leader + 1) % 3, "role") == "Leader", "one leads");
             await EndAsync(leader, static process => process.Kill());
             if (empties)
                 Directory.Delete(DirectoryOf(leader), recursive: true);
@@ -71,7 +71,7 @@ public sealed class ReadmeBankTests : IDisposable
         }
         for (int replica = 0; replica < 3; replica++)
         {
-            await AskAsync(replica, "stop");
+            await QueryAsync(replica, "stop");
             await EndAsync(replica, static _ => { });
             Start(replica, second);
             await AuditAsync();
@@ -79,7 +79,7 @@ public sealed class ReadmeBankTests : IDisposable
         await closing.CancelAsync();
         await Task.WhenAll(customers);
 
-        await Until.True(async () => await AskAsync(1, "closings", new { Account = "customer0" }) is not null, "the new command is taken");
+        await Until.True(async () => await QueryAsync(1, "closings", new { Account = "customer0" }) is not null, "the new command is taken");
         _acknowledged[0] = 0;
         Assert.DoesNotContain("customer0", await CheckAsync(2));
         Assert.DoesNotContain(_log, line => line.Contains("The object 'bank' is", StringComparison.Ordinal));
@@ -131,10 +131,10 @@ public sealed class ReadmeBankTests : IDisposable
         while (await pace.WaitForNextTickAsync(CancellationToken.None) && !closing.IsCancellationRequested)
         {
             // So that few transfers are left in doubt, and one that counts twice shows.
-            if (await AskAsync(replica, "ready") is null)
+            if (await QueryAsync(replica, "ready") is null)
                 continue;
             Interlocked.Increment(ref _sent[replica]);
-            if (await AskAsync(replica, "transfers", new { From = "reserve", To = $"customer{replica}", Amount = 1 }) == "true")
+            if (await QueryAsync(replica, "transfers", new { From = "reserve", To = $"customer{replica}", Amount = 1 }) == "true")
                 Interlocked.Increment(ref _acknowledged[replica]);
         }
     }
@@ -155,9 +155,9 @@ public sealed class ReadmeBankTests : IDisposable
     private async Task<Dictionary<string, long>> CheckAsync(int replica)
     {
         long[] acknowledged = [.. _acknowledged];
-        string? answer = null;
-        await Until.True(async () => (answer = await AskAsync(replica, "accounts")) is not null, $"replica {replica} tells its accounts");
-        Dictionary<string, long> accounts = System.Text.Json.JsonSerializer.Deserialize<Dictionary<string, long>>(answer!)!;
+        string? response = null;
+        await Until.True(async () => (response = await QueryAsync(replica, "accounts")) is not null, $"replica {replica} tells its accounts");
+        Dictionary<string, long> accounts = System.Text.Json.JsonSerializer.Deserialize<Dictionary<string, long>>(response!)!;
         Assert.Equal(Total, accounts.Values.Sum());
         for (int customer = 0; customer < 3; customer++)
             Assert.InRange(accounts.GetValueOrDefault($"customer{customer}"), acknowledged[customer], Volatile.Read(ref _sent[customer]));
@@ -165,13 +165,13 @@ public sealed class ReadmeBankTests : IDisposable
     }
 
     // Null if the replica is down or refuses.
-    private async Task<string?> AskAsync(int replica, string path, object? body = null)
+    private async Task<string?> QueryAsync(int replica, string path, object? body = null)
     {
         Uri address = new($"http://{_ports[replica]}/{path}");
         try
         {
-            using HttpResponseMessage answer = await (body is null ? _http.GetAsync(address, Token) : _http.PostAsJsonAsync(address, body, Token));
-            return answer.IsSuccessStatusCode ? await answer.Content.ReadAsStringAsync(Token) : null;
+            using HttpResponseMessage response = await (body is null ? _http.GetAsync(address, Token) : _http.PostAsJsonAsync(address, body, Token));
+            return response.IsSuccessStatusCode ? await response.Content.ReadAsStringAsync(Token) : null;
         }
         catch (HttpRequestException)
         {

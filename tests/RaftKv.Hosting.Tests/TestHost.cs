@@ -56,7 +56,7 @@ internal sealed class TestHost : IAsyncDisposable
 
     /// <summary>Opens an in-memory store without an application.</summary>
     public static Task<KeyValueStore> OpenStoreAsync(TimeProvider? leaseTime = null) =>
-        KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), RequestTimeout = Until.Patience, LeaseTimeProvider = leaseTime });
+        KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), RequestTimeout = Until.WaitLimit, LeaseTimeProvider = leaseTime });
 
     public async ValueTask DisposeAsync()
     {

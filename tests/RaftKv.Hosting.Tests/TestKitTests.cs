@@ -39,7 +39,7 @@ public sealed class TestKitTests
     public async Task A_memory_directory_keeps_its_data_across_reopening_and_allows_one_store_at_a_time()
     {
         KeyValueStoreOptions options =
-            new() { Storage = new MemoryDirectory(), LogSegmentBytes = 65536, CheckpointBytes = 65536, RequestTimeout = Until.Patience };
+            new() { Storage = new MemoryDirectory(), LogSegmentBytes = 65536, CheckpointBytes = 65536, RequestTimeout = Until.WaitLimit };
         string value = new('x', 10_000);
         await using (KeyValueStore before = await KeyValueStore.OpenAsync(options))
         {
@@ -70,7 +70,7 @@ public sealed class TestKitTests
         KeyValueStore store = host.Store;
         IDistributedCache cache = host.Services.GetRequiredService<IDistributedCache>();
         IDistributedLock job = host.Services.GetRequiredService<IDistributedLockProvider>().CreateLock("job");
-        await store.PutAsync("short", "", new() { Lease = (await store.Leases.GrantAsync(TenSeconds).AsTask().WaitAsync(Until.Patience)).Id });
+        await store.PutAsync("short", "", new() { Lease = (await store.Leases.GrantAsync(TenSeconds).AsTask().WaitAsync(Until.WaitLimit)).Id });
         await store.PutAsync("long", "", new() { Lease = (await store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id });
         await cache.SetStringAsync("absolute", "a", new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = TenSeconds });
         await cache.SetStringAsync("sliding", "s", new DistributedCacheEntryOptions { SlidingExpiration = TenSeconds });
@@ -114,7 +114,7 @@ public sealed class TestKitTests
     {
         FakeTimeProvider time = new();
         await using KeyValueStore store = await KeyValueStore.OpenAsync(
-            new() { Storage = new MemoryDirectory(), TimeProvider = time, HistoryTimeMax = TimeSpan.FromDays(1), RequestTimeout = Until.Patience });
+            new() { Storage = new MemoryDirectory(), TimeProvider = time, HistoryTimeMax = TimeSpan.FromDays(1), RequestTimeout = Until.WaitLimit });
         await store.PutAsync("k", "old");
         await store.PutAsync("k", "new");
 
@@ -130,7 +130,7 @@ public sealed class TestKitTests
     [Fact]
     public async Task Blocking_on_a_write_after_awaiting_a_follower_read_does_not_deadlock()
     {
-        MemoryCluster cluster = await MemoryCluster.StartAsync(members: 3, leaseTime: null, Until.Patience);
+        MemoryCluster cluster = await MemoryCluster.StartAsync(members: 3, leaseTime: null, Until.WaitLimit);
         KeyValueStore leader = await cluster.WaitForLeaderAsync();
 
         // A pool thread has no synchronization context, so the caller continues wherever the library lets it.
@@ -144,7 +144,7 @@ public sealed class TestKitTests
                     follower.PutAsync("k", $"{round}").AsTask().GetAwaiter().GetResult();
                 }
             }
-        }).WaitAsync(Until.Patience);
+        }).WaitAsync(Until.WaitLimit);
 
         Assert.Equal(40, (await leader.GetAsync("k"))!.Version);
 
@@ -156,7 +156,7 @@ public sealed class TestKitTests
     public async Task Advancing_the_clock_from_a_pool_thread_expires_keys_in_a_cluster_immediately()
     {
         FakeTimeProvider time = new();
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 3, time, Until.Patience);
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 3, time, Until.WaitLimit);
 
         await Task.Run(async () =>
         {
@@ -170,14 +170,14 @@ public sealed class TestKitTests
 
                 Assert.Equal(0, await member.CountAsync(KeyRange.All));
             }
-        }).WaitAsync(Until.Patience);
+        }).WaitAsync(Until.WaitLimit);
     }
 
     [Fact]
     public async Task A_memory_cluster_stays_available_through_a_partition_and_restarts()
     {
         FakeTimeProvider time = new();
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 3, time, Until.Patience);
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 3, time, Until.WaitLimit);
         KeyValueStore first = await cluster.WaitForLeaderAsync();
         await using LockHandle held = await first.Locks.AcquireAsync("job");
 

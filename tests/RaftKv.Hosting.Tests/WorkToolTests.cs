@@ -39,7 +39,7 @@ public sealed class WorkToolTests
         await RunAsync("queues pause payments");
         await host.Store.Queues.EnqueueAsync("payments", "charge", StuckWork.TextJson.Default.String);
 
-        await LookAsync();
+        await InspectAsync();
         await MakeMistakesAsync();
         work.RepairCode();
         work.CorrectClock();
@@ -54,7 +54,7 @@ public sealed class WorkToolTests
         Assert.DoesNotMatch("receipt|-status", string.Join('\n', trail));
     }
 
-    private async Task LookAsync()
+    private async Task InspectAsync()
     {
         await Until.True(async () => (await StuckAsync()).Length == 10, "the doctor finds all stuck work");
         Assert.Matches("The job 'invoices' may be hung.*\n  Next step: Run `raftkv jobs cancel invoices`", await RunAsync("doctor", 3));

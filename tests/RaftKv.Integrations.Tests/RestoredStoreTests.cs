@@ -47,7 +47,7 @@ public sealed partial class RestoredStoreTests
             .. Enumerable.Range(1, 2).Select(id => new KeyValueStoreOptions
             {
                 Storage = new MemoryDirectory(), NodeId = new NodeId(id), Members = MemberEndPoint.ParseMembers(members),
-                Listen = addresses[id - 1], RequestTimeout = Until.Patience,
+                Listen = addresses[id - 1], RequestTimeout = Until.WaitLimit,
             }),
         ];
         foreach (KeyValueStoreOptions member in options)

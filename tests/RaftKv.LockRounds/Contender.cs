@@ -78,16 +78,16 @@ internal static class Contender
 
     private static async Task ActAsync(KeyValueStore store, LockHandle held, CancellationToken cancellationToken)
     {
-        Say(Holds);
+        Report(Holds);
         using PeriodicTimer pause = new(ActInterval, TimeProvider.System);
         while (held.IsHeld)
         {
-            Say(Acts);
+            Report(Acts);
             await pause.WaitForNextTickAsync(cancellationToken);
         }
-        Say(Lost);
+        Report(Lost);
 
-        void Say(string what)
+        void Report(string what)
         {
             long now = (long)ContinuousClock.Instance.GetElapsedTime(0).TotalMicroseconds;
             string role = store.Status.Role == Role.Leader ? "leader" : "follower";

@@ -11,7 +11,7 @@ internal sealed class RoundsJob : IAsyncDisposable
     private const int Processes = 3;
 
     // Only a bug takes as long, however busy the machine is.
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(5);
 
     private readonly string _folder = Directory.CreateTempSubdirectory("raftkv-lock-rounds-").FullName;
@@ -94,14 +94,14 @@ internal sealed class RoundsJob : IAsyncDisposable
         return (what, millis);
     }
 
-    private void Start(int place)
+    private void Start(int location)
     {
         string[] arguments =
         [
-            Contender.Name, "--id", $"{place + 1}", "--data", Path.Combine(_folder, $"{place + 1}"), "--time-to-live",
+            Contender.Name, "--id", $"{location + 1}", "--data", Path.Combine(_folder, $"{location + 1}"), "--time-to-live",
             $"{_timeToLive.TotalMilliseconds}", .. _ports.SelectMany(port => new[] { "--port", $"{port}" }),
         ];
-        _processes[place] = ContenderProcess.Start(place + 1, arguments, _log, (holder, micros) => _turn = new Turn(holder, micros));
+        _processes[location] = ContenderProcess.Start(location + 1, arguments, _log, (holder, micros) => _turn = new Turn(holder, micros));
     }
 
     private async Task UntilAsync(Func<bool> condition, string what, ContenderProcess? except = null)
@@ -115,8 +115,8 @@ internal sealed class RoundsJob : IAsyncDisposable
                 if (process != except)
                     await process!.RequireRunningAsync();
             }
-            if (Now() - start > Patience.TotalMicroseconds)
-                throw new TimeoutException($"Waited {Patience} in vain until {what}.");
+            if (Now() - start > WaitLimit.TotalMicroseconds)
+                throw new TimeoutException($"Waited {WaitLimit} in vain until {what}.");
             await pause.WaitForNextTickAsync(_cancel);
         }
     }

@@ -43,12 +43,12 @@ public sealed class MutatedSource
             return $"src/{mutant.Project} has no such file";
         Regex old = new(string.Join(@"\s+", replacement.Old.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(Regex.Escape)));
         (string Path, Match Match)[] found = [.. paths.SelectMany(path => old.Matches(File.ReadAllText(path)).Select(match => (path, match)))];
-        if (found is not [(string file, Match place)])
+        if (found is not [(string file, Match location)])
             return $"'{replacement.Old}' stands there {found.Length} times, not once";
         string text = replacement.New
             .Replace("$on", $"global::RaftKv.Mutants.ActiveMutant.Is(\"{mutant.Name}\")", StringComparison.Ordinal)
-            .Replace("$0", place.Value, StringComparison.Ordinal);
-        Edit edit = new(mutant.Name, place.Index, place.Index + place.Length, text);
+            .Replace("$0", location.Value, StringComparison.Ordinal);
+        Edit edit = new(mutant.Name, location.Index, location.Index + location.Length, text);
         if (!_edits.TryGetValue(file, out List<Edit>? edits))
             _edits[file] = edits = [];
         if (edits.Find(other => other.Start < edit.End && edit.Start < other.End) is { } overlapped)

@@ -92,7 +92,7 @@ public sealed class AddressTests
 
         Pod lost = deployment.Start(hosts[1], null, "--RaftKv:Voters=1", "--RaftKv:Address=192.0.2.200:7001");
 
-        await lost.Process.SaysAsync("cannot reach this replica at 192.0.2.200:7001, set Address");
+        await lost.Process.ReportsAsync("cannot reach this replica at 192.0.2.200:7001, set Address");
     }
 
     [Fact]
@@ -106,7 +106,7 @@ public sealed class AddressTests
             $"--RaftKv:Peers={string.Join(',', addresses)}", "--RaftKv:SharedSecret=${THE_SECRET_OF_THE_SHOP}"))];
 
         HostProcess[] first = Start();
-        await Task.WhenAll(first.Select(static instance => instance.SaysAsync("Bootstrapping cluster")));
+        await Task.WhenAll(first.Select(static instance => instance.ReportsAsync("Bootstrapping cluster")));
         await FollowOneLeaderAsync(first);
         await Task.WhenAll(first.Select(static instance => instance.StopAsync()));
         HostProcess[] second = Start();

@@ -55,7 +55,7 @@ public sealed class DeadConnectionTests
         using TestNetwork network = TestNetwork.Create();
         HostedServer[] servers = await HostedServer.LeaderFirstAsync(await HostedServer.StartThreeAsync(network));
         servers[2].Host.LimitRate(bytesPerSecond: 100_000);
-        Assert.True(await servers[0].TryPutAsync("large", RandomNumberGenerator.GetBytes(1_200_000), Until.Patience));
+        Assert.True(await servers[0].TryPutAsync("large", RandomNumberGenerator.GetBytes(1_200_000), Until.WaitLimit));
         await Until.True(() => servers[2].HasAsync("large"), "the entry has arrived");
     }
 

@@ -21,7 +21,7 @@ public sealed class OrdersManifestTests
 
         Start(network, pods[0], container);
         await ProbeAsync(pods[0], "livenessProbe");
-        Assert.Equal(HttpStatusCode.ServiceUnavailable, await AskAsync(network, new(HttpMethod.Get, Probe(pods[0], "readinessProbe"))));
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, await QueryAsync(network, new(HttpMethod.Get, Probe(pods[0], "readinessProbe"))));
         Start(network, pods[1], container);
         Start(network, pods[2], container);
         foreach (TestHost pod in pods)
@@ -29,7 +29,7 @@ public sealed class OrdersManifestTests
 
         Uri shop = Probe(pods[1], "startupProbe");
         await Until.True(
-            async () => await AskAsync(network, new(HttpMethod.Post, new Uri(shop, "/orders"))
+            async () => await QueryAsync(network, new(HttpMethod.Post, new Uri(shop, "/orders"))
             {
                 Content = JsonContent.Create(new { id = "first", item = "tea", quantity = 1 }),
             }) == HttpStatusCode.OK,
@@ -37,7 +37,7 @@ public sealed class OrdersManifestTests
         foreach (string path in (string[])["/raftkv/", "/raftkv/api/status", "/metrics"])
         {
             HttpRequestMessage asLocal = new(HttpMethod.Get, new Uri(shop, path)) { Headers = { Host = "localhost" } };
-            Assert.Equal(HttpStatusCode.NotFound, await AskAsync(network, asLocal));
+            Assert.Equal(HttpStatusCode.NotFound, await QueryAsync(network, asLocal));
         }
 
         Uri Probe(TestHost pod, string probe)
@@ -48,7 +48,7 @@ public sealed class OrdersManifestTests
         }
 
         Task ProbeAsync(TestHost pod, string probe) =>
-            Until.True(async () => await AskAsync(network, new(HttpMethod.Get, Probe(pod, probe))) == HttpStatusCode.OK, $"{probe} of {pod.Name}");
+            Until.True(async () => await QueryAsync(network, new(HttpMethod.Get, Probe(pod, probe))) == HttpStatusCode.OK, $"{probe} of {pod.Name}");
     }
 
     [Fact]
@@ -84,12 +84,12 @@ public sealed class OrdersManifestTests
         pod.Start(start);
     }
 
-    private static async Task<HttpStatusCode?> AskAsync(TestNetwork network, HttpRequestMessage request)
+    private static async Task<HttpStatusCode?> QueryAsync(TestNetwork network, HttpRequestMessage request)
     {
         try
         {
-            using HttpResponseMessage answer = await network.Http.SendAsync(request);
-            return answer.StatusCode;
+            using HttpResponseMessage response = await network.Http.SendAsync(request);
+            return response.StatusCode;
         }
         catch (HttpRequestException)
         {

@@ -60,7 +60,7 @@ public sealed class PeerPortTests
             idle.Add(await network.ConnectAsync("a", 2380));
             Assert.InRange(Count(), 0, most);
         }
-        Assert.True(await server.TryPutAsync("key", [1], Until.Patience));
+        Assert.True(await server.TryPutAsync("key", [1], Until.WaitLimit));
         idle.ForEach(socket => socket.Dispose());
     }
 }

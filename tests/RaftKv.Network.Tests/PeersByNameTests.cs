@@ -44,21 +44,21 @@ public sealed class PeersByNameTests
         "--Kestrel:Endpoints:Test:Url=http://0.0.0.0:8080");
 
     private static Task OrderAsync(TestNetwork network, TestHost host, string id) => Until.True(
-        async () => await AskAsync(network, host, "/orders", JsonContent.Create(new { id, item = "tea", quantity = 1 })) is not null,
+        async () => await QueryAsync(network, host, "/orders", JsonContent.Create(new { id, item = "tea", quantity = 1 })) is not null,
         $"{host.Name} takes an order");
 
     private static Task ShowsAsync(TestNetwork network, TestHost host, string path, params string[] parts) => Until.True(
-        async () => await AskAsync(network, host, path, null) is { } shown && parts.All(part => shown.Contains(part, StringComparison.Ordinal)),
+        async () => await QueryAsync(network, host, path, null) is { } shown && parts.All(part => shown.Contains(part, StringComparison.Ordinal)),
         $"{path} shows {string.Join(", ", parts)}");
 
-    private static async Task<string?> AskAsync(TestNetwork network, TestHost host, string path, HttpContent? body)
+    private static async Task<string?> QueryAsync(TestNetwork network, TestHost host, string path, HttpContent? body)
     {
         using HttpRequestMessage request = new(body is null ? HttpMethod.Get : HttpMethod.Post, $"http://{host.Name}:8080{path}") { Content = body };
         request.Headers.Host = "localhost";
         try
         {
-            using HttpResponseMessage answer = await network.Http.SendAsync(request);
-            return answer.IsSuccessStatusCode ? await answer.Content.ReadAsStringAsync() : null;
+            using HttpResponseMessage response = await network.Http.SendAsync(request);
+            return response.IsSuccessStatusCode ? await response.Content.ReadAsStringAsync() : null;
         }
         catch (HttpRequestException)
         {

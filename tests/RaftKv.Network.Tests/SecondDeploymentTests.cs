@@ -13,13 +13,13 @@ public sealed class SecondDeploymentTests
         await pods[0].PutAsync("key", "production");
         await production.KillAsync(pods[1..]);
 
-        Pod stranger = other.Start(pods[1].Host);
-        await stranger.Process.SaysAsync("has no leader");
+        Pod outsider = other.Start(pods[1].Host);
+        await outsider.Process.ReportsAsync("has no leader");
         await Task.WhenAll(production.AddHosts(2).Select((host, at) => production.Start(host, volume: pods[at + 1].Host.Name).ReadyAsync()));
         await other.StartAsync(other.AddHosts(2));
 
-        Assert.Equal("", await stranger.GetAsync("key"));
-        PodStatus[] both = await Task.WhenAll(pods[0].ReadyAsync(), stranger.ReadyAsync());
+        Assert.Equal("", await outsider.GetAsync("key"));
+        PodStatus[] both = await Task.WhenAll(pods[0].ReadyAsync(), outsider.ReadyAsync());
         Assert.Empty(both[0].Members.Select(static member => member.Id).Intersect(both[1].Members.Select(static member => member.Id)));
         Assert.All(both, static status => Assert.Null(status.Conflict));
     }
@@ -42,7 +42,7 @@ public sealed class SecondDeploymentTests
         await production.KillAsync(pods[2]);
         TestHost[] hosts = staging.AddHosts(3);
         Pod copy = staging.Start(hosts[2], volume: pods[2].Host.Name);
-        await copy.Process.SaysAsync("a copy from another deployment");
+        await copy.Process.ReportsAsync("a copy from another deployment");
         Pod[] copies = [staging.Start(hosts[0], volume: pods[0].Host.Name), staging.Start(hosts[1], volume: pods[1].Host.Name), copy];
         await copy.PutAsync("key", "staging");
         Pod restarted = production.Start(production.AddHosts(1)[0], volume: pods[2].Host.Name);

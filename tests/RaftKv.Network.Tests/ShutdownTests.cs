@@ -49,8 +49,8 @@ public sealed class ShutdownTests
     public Task Seven_replicas_shrink_to_three_just_after_a_leader_change(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
     {
         Pod[] learners = await deployment.StartAsync(deployment.AddHosts(4));
-        int asked = 0;
-        await Until.True(() => voters[asked++ % voters.Length].TryTransferLeadershipAsync(), "the leader has changed");
+        int requested = 0;
+        await Until.True(() => voters[requested++ % voters.Length].TryTransferLeadershipAsync(), "the leader has changed");
         await deployment.StopAsync([.. voters, learners[3]]);
         return learners[..3];
     });
@@ -86,7 +86,7 @@ public sealed class ShutdownTests
         await set.StopAsync(pods);
 
         Pod first = set.Start(hosts[0]);
-        await first.Process.SaysAsync("Start the missing replicas");
+        await first.Process.ReportsAsync("Start the missing replicas");
         await set.StartAsync(hosts[1..3]);
         Assert.Equal("value", await first.GetAsync("key"));
         Assert.All(pods.Append(first), static pod => Assert.DoesNotContain("force-new-cluster", pod.Process.Log, StringComparison.Ordinal));

@@ -44,7 +44,7 @@ public sealed class TestNetworkTests
             frozen.Freeze();
             frozen.Thaw();
             await frozen.Input.WriteLineAsync("thawed");
-            await frozen.SaysAsync("thawed");
+            await frozen.ReportsAsync("thawed");
             frozen.Freeze();
             ids = [running.Id, frozen.Id];
             Assert.All(ids, id => Assert.True(Directory.Exists($"/proc/{id}/ns")));
@@ -58,8 +58,8 @@ public sealed class TestNetworkTests
 
     private static async Task<string[]> ResolveAsync(TestHost host, string name)
     {
-        HostProcess asking = host.Start(Namespaces.Require("getent"), "ahosts", name);
-        await asking.Ended;
-        return [.. asking.Log.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split(' ')[0]).Distinct()];
+        HostProcess requesting = host.Start(Namespaces.Require("getent"), "ahosts", name);
+        await requesting.Ended;
+        return [.. requesting.Log.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split(' ')[0]).Distinct()];
     }
 }

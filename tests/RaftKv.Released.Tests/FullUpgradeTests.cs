@@ -48,7 +48,7 @@ public sealed class FullUpgradeTests
             await Task.WhenAll(replicas.Select(static replica => replica("stop")));
         }
 
-        KeyValueStoreOptions options = new() { DataDirectory = Path.Combine(folder.Path, "restored"), RequestTimeout = Until.Patience };
+        KeyValueStoreOptions options = new() { DataDirectory = Path.Combine(folder.Path, "restored"), RequestTimeout = Until.WaitLimit };
         RestorePoint.Find(new RestoreOptions { Folder = Path.Combine(folder.Path, "backups") }).Restore(options);
         await using KeyValueStore restored = await KeyValueStore.OpenAsync(options);
         Assert.Equal(Expected, await FullReplica.CountAsync(restored, restored.OpenObject<ShopReplica.Shop, ShopReplica.Json1>("shop")));
@@ -76,7 +76,7 @@ public sealed class FullUpgradeTests
     }
 
     private async Task OrderAsync(List<Replica> replicas) =>
-        _tokens.AddRange(await Task.WhenAll(replicas.Concat(replicas).Select(static replica => replica("order"))).WaitAsync(Until.Patience));
+        _tokens.AddRange(await Task.WhenAll(replicas.Concat(replicas).Select(static replica => replica("order"))).WaitAsync(Until.WaitLimit));
 
     private async Task CheckAsync(List<Replica> replicas)
     {
@@ -84,7 +84,7 @@ public sealed class FullUpgradeTests
             await Until.True(async () => await replica("ready") == bool.TrueString, "the replica is ready");
         string reports = await replicas[0]("reports");
         await OrderAsync(replicas);
-        Assert.Equal(["3", "3", "3"], await Task.WhenAll(replicas.Select(static replica => replica("meet"))).WaitAsync(Until.Patience));
+        Assert.Equal(["3", "3", "3"], await Task.WhenAll(replicas.Select(static replica => replica("meet"))).WaitAsync(Until.WaitLimit));
         await Until.True(
             async () => (await replicas[0]("count")).EndsWith($" {_tokens.Count} handled", StringComparison.Ordinal), "each order is handled once");
         foreach (Replica replica in replicas)

@@ -20,7 +20,7 @@ public sealed class MixedBackupTests : IAsyncDisposable
         string released = Requires.Release();
         await StartAsync(released, ServerProcess.RaftKv);
         await using RaftKvClient client =
-            new(new RaftKvClientOptions { EndPoints = string.Join(',', _servers.Select(server => server.Url)), RequestTimeout = Until.Patience });
+            new(new RaftKvClientOptions { EndPoints = string.Join(',', _servers.Select(server => server.Url)), RequestTimeout = Until.WaitLimit });
         ulong[] members = [.. (await client.Administration.ListMembersAsync()).Select(member => member.Id)];
         long revision = 0;
         for (int term = 0; term < 5; term++)
@@ -58,7 +58,7 @@ public sealed class MixedBackupTests : IAsyncDisposable
         (_key, _newFlags) = (Key, [$"--backup-encryption-key-file={keyFile}"]);
         await StartAsync(released, ServerProcess.RaftKv);
         await using RaftKvClient client =
-            new(new RaftKvClientOptions { EndPoints = string.Join(',', _servers.Select(server => server.Url)), RequestTimeout = Until.Patience });
+            new(new RaftKvClientOptions { EndPoints = string.Join(',', _servers.Select(server => server.Url)), RequestTimeout = Until.WaitLimit });
         async Task SaveAsync(string leader)
         {
             await client.Administration.MoveLeaderAsync((await client.Administration.ListMembersAsync()).Single(one => one.Name == leader).Id);

@@ -53,7 +53,7 @@ public sealed class ReleasedProgramTests
         Task<string> errors = process.StandardError.ReadToEndAsync();
         try
         {
-            await process.WaitForExitAsync().WaitAsync(Until.Patience);
+            await process.WaitForExitAsync().WaitAsync(Until.WaitLimit);
         }
         finally
         {

@@ -28,7 +28,8 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     {
         string released = Requires.Release();
         await Task.WhenAll(Enumerable.Range(0, 3).Select(member => StartAsync(member, released)));
-        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.Patience });
+        await using RaftKvClient client = new(
+            new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.WaitLimit });
         await using LockHandle held = await client.Locks.AcquireAsync("job", new LockOptions { TimeToLive = TimeSpan.FromMinutes(5) });
         _watched = (await client.PutAsync("start", "")).Revision;
         using CancellationTokenSource stopWriting = new();
@@ -71,7 +72,8 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     {
         string released = Requires.Release(commit);
         await Task.WhenAll(Enumerable.Range(0, 3).Select(member => StartAsync(member, released)));
-        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.Patience });
+        await using RaftKvClient client = new(
+            new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.WaitLimit });
         (TimeSpan brief, TimeSpan month) = (TimeSpan.FromSeconds(10), TimeSpan.FromDays(30));
         Stopwatch watch = Stopwatch.StartNew();
         long lasting = (await client.Leases.GrantAsync(month)).Id;

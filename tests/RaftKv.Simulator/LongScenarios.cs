@@ -13,31 +13,31 @@ internal sealed class LongScenarios
     private const long Second = 1_000_000;
     private const long OrdinaryMicros = 4 * Second;
 
-    // A corrected clock is never exact. The checks of ExpiringKey rely on that to see that it was set.
+    // A corrected clock is never exact. The checks of ExpiringKeyClient rely on that to see that it was set.
     private const long CorrectedMicros = -1000;
 
     private readonly SplittableRandom _random;
     private readonly List<ScenarioStep> _steps = [];
-    private readonly int _members;
-    private readonly int? _wrongClock;
+    private readonly int _memberCount;
+    private readonly int? _wrongClockMember;
     private long _now;
 
     private LongScenarios(SplittableRandom random)
     {
         _random = random;
-        _members = random.NextDouble() switch { < 0.25 => 1, < 0.95 => 3, _ => 5 };
-        _wrongClock = random.Chance(0.5) ? Member() : null;
+        _memberCount = random.NextDouble() switch { < 0.25 => 1, < 0.95 => 3, _ => 5 };
+        _wrongClockMember = random.Chance(0.5) ? RandomMember() : null;
     }
 
-    private IEnumerable<int> Members => Enumerable.Range(1, _members);
+    private IEnumerable<int> Members => Enumerable.Range(1, _memberCount);
 
     public static Scenario Draw(ulong seed) => new LongScenarios(new SplittableRandom(seed).Fork("long")).Build(seed);
 
     private Scenario Build(ulong seed)
     {
-        if (_wrongClock is null && _random.Chance(0.3))
+        if (_wrongClockMember is null && _random.Chance(0.3))
             ReplaceMachines();
-        for (int left = 2 + _random.Next(3); left > 0; left--)
+        for (int remaining = 2 + _random.Next(3); remaining > 0; remaining--)
         {
             Wait(2, 3);
             SetWrongClock();
@@ -45,7 +45,7 @@ internal sealed class LongScenarios
             AddIncidentWithTargetOutage();
         }
         Wait(2, 5);
-        if (_wrongClock is { } member)
+        if (_wrongClockMember is { } member)
             Add($"wallclock {member} {CorrectedMicros}");
         Wait(1, 2);
         Scenario ordinary = DrawOrdinary(seed);
@@ -57,21 +57,21 @@ internal sealed class LongScenarios
     private Scenario DrawOrdinary(ulong seed)
     {
         double faultShare = _random.Chance(0.35) ? 0.15 : 0;
-        int build = _random.Chance(0.9) ? Builds.Last : Builds.Last - 1;
+        int build = _random.Chance(0.9) ? SimulatedBuilds.Last : SimulatedBuilds.Last - 1;
         KeyValueWorkload workload = new();
-        Scenario drawn = workload.Extend(ScenarioGenerator.Draw(seed, workload, new SwarmOptions
+        Scenario generated = workload.Extend(ScenarioGenerator.Draw(seed, workload, new SwarmOptions
         {
-            Members = _members,
+            Members = _memberCount,
             RunMicros = OrdinaryMicros,
             ActionsPerSecond = _random.Chance(0.5) ? 0.1 : 5,
             Build = build,
             AttestationTicks = _random.Chance(0.7) ? 0 : 20 + _random.Next(40),
-            FaultsPerSecond = ScenarioGenerator.Faults.Where(fault => fault == "rollout" ? build < Builds.Last : _random.Chance(faultShare))
+            FaultsPerSecond = ScenarioGenerator.Faults.Where(fault => fault == "rollout" ? build < SimulatedBuilds.Last : _random.Chance(faultShare))
                 .ToDictionary(static fault => fault, static _ => 0.4),
         }));
         // The first letter of a client's name is its workload: backups, expiring keys or outcomes.
         string[] omitted = [.. ((string[])["do b", "do e", "do o"]).Where(_ => _random.Chance(0.5))];
-        return drawn.With([.. drawn.Steps.Where(step => !omitted.Any(prefix => step.Words.StartsWith(prefix, StringComparison.Ordinal)))]);
+        return generated.With([.. generated.Steps.Where(step => !omitted.Any(prefix => step.Words.StartsWith(prefix, StringComparison.Ordinal)))]);
     }
 
     // All initial machines have the same wrong time of day, and their replacements have the correct one.
@@ -83,7 +83,7 @@ internal sealed class LongScenarios
         Wait(4, 8);
         Add("restart leader 0");
         Wait(1, 3);
-        foreach (int member in Members.OrderBy(_ => _random.Next(100)).Take((_members / 2) + 1))
+        foreach (int member in Members.OrderBy(_ => _random.Next(100)).Take((_memberCount / 2) + 1))
         {
             Add($"replace {member}");
             Wait(0, 3);
@@ -93,9 +93,9 @@ internal sealed class LongScenarios
     // A single member trusts its clock, so its errors are small enough for a job to catch up with.
     private void SetWrongClock()
     {
-        if (_wrongClock is not { } member || _random.Chance(0.4))
+        if (_wrongClockMember is not { } member || _random.Chance(0.4))
             return;
-        long seconds = _members == 1 ? 70 + _random.Next(30) : ((long[])[3, 100, 100, 86_400, 40_000_000])[_random.Next(5)];
+        long seconds = _memberCount == 1 ? 70 + _random.Next(30) : ((long[])[3, 100, 100, 86_400, 40_000_000])[_random.Next(5)];
         Add($"wallclock {member} {seconds * Second * (_random.Chance(0.5) ? 1 : -1)}");
     }
 
@@ -106,18 +106,18 @@ internal sealed class LongScenarios
         AddIncident();
         if (_random.Chance(0.6))
             return;
-        _steps.Add(new(from, $"do t{_steps.Count} {Member()} backup target refuses {(_now - from) / 1000}"));
+        _steps.Add(new(from, $"do t{_steps.Count} {RandomMember()} backup target refuses {(_now - from) / 1000}"));
         Wait(2, 3);
-        Add($"do t{_steps.Count} {Member()} backup check 4");
+        Add($"do t{_steps.Count} {RandomMember()} backup check 4");
     }
 
     private void AddIncident()
     {
-        int victim = Member();
-        switch (_random.Next(_members == 1 ? 4 : 14))
+        int victim = RandomMember();
+        switch (_random.Next(_memberCount == 1 ? 4 : 14))
         {
             case 0 or 4:
-                Interrupt($"pause {victim}", $"resume {victim}");
+                AddTemporaryFault($"pause {victim}", $"resume {victim}");
                 break;
             case 1:
                 RestartOneByOne();
@@ -132,14 +132,14 @@ internal sealed class LongScenarios
                 Crash([.. Members.Where(member => member != victim)]);
                 break;
             case 8:
-                Interrupt($"{(_random.Chance(0.5) ? "crash" : "kill")} {(_random.Chance(0.5) ? "leader" : victim)}", "revive");
+                AddTemporaryFault($"{(_random.Chance(0.5) ? "crash" : "kill")} {(_random.Chance(0.5) ? "leader" : victim)}", "revive");
                 break;
             case 9:
-                Interrupt($"isolate {victim}", "mend");
+                AddTemporaryFault($"isolate {victim}", "mend");
                 break;
             case 10:
                 Add("transfer leader");
-                Interrupt("weather 150 100 50 0 500", "weather 0 0 0 0 500");
+                AddTemporaryFault("weather 150 100 50 0 500", "weather 0 0 0 0 500");
                 break;
             default:
                 Add("transfer leader");
@@ -147,11 +147,11 @@ internal sealed class LongScenarios
         }
     }
 
-    private void Interrupt(string fault, string end)
+    private void AddTemporaryFault(string fault, string recovery)
     {
         Add(fault);
-        _now += Downtime();
-        Add(end);
+        _now += RandomDowntime();
+        Add(recovery);
     }
 
     private void RestartOneByOne()
@@ -165,7 +165,7 @@ internal sealed class LongScenarios
 
     private void RestartAll()
     {
-        long downtime = Downtime();
+        long downtime = RandomDowntime();
         foreach (int member in Members)
             Add($"restart {member} {downtime + _random.Next(2 * Second)}");
         _now += downtime + (2 * Second);
@@ -176,19 +176,19 @@ internal sealed class LongScenarios
     {
         foreach (int member in victims)
             Add($"crash {member}");
-        _now += Downtime();
+        _now += RandomDowntime();
         SetWrongClock();
-        int late = _members > 1 && _random.Chance(0.5) ? Member() : 0;
-        foreach (int member in victims.Where(member => member != late))
+        int lateMember = _memberCount > 1 && _random.Chance(0.5) ? RandomMember() : 0;
+        foreach (int member in victims.Where(member => member != lateMember))
             Add($"start {member}");
-        if (late != 0)
+        if (lateMember != 0)
             Wait(4, 7);
         Add("revive");
     }
 
-    private long Downtime() => _random.Chance(0.3) ? _random.Next(3 * Second) : (8 * Second) + _random.Next(8 * Second);
+    private long RandomDowntime() => _random.Chance(0.3) ? _random.Next(3 * Second) : (8 * Second) + _random.Next(8 * Second);
 
-    private int Member() => 1 + _random.Next(_members);
+    private int RandomMember() => 1 + _random.Next(_memberCount);
 
     private void Wait(int secondsMin, int secondsMax) => _now += (secondsMin * Second) + _random.Next((secondsMax - secondsMin) * Second);
 

@@ -12,34 +12,34 @@ internal static class SeedRunner
 
     public static int Run(SimulatorOptions options)
     {
-        KeyValueWorkload? last = null;
-        Coverage? coverage = options.Pairs ? new() : null;
-        Simulation simulation = new(() => last = StoreSimulation.CreateWorkload(coverage));
+        KeyValueWorkload? lastWorkload = null;
+        FeatureCoverage? coverage = options.PrintsCoverage ? new() : null;
+        Simulation simulation = new(() => lastWorkload = StoreSimulation.CreateWorkload(coverage));
         int failures = 0;
-        Totals totals = new();
+        RunTotals totals = new();
         foreach (Scenario scenario in Scenarios(options, simulation))
         {
             ScenarioResult result = simulation.Run(scenario, options.Trace ? Console.WriteLine : null);
             string? failure = result.Failure;
-            if (failure is null && options.Twice && simulation.Run(scenario).TraceHash != result.TraceHash)
+            if (failure is null && options.RunsTwice && simulation.Run(scenario).TraceHash != result.TraceHash)
                 failure = "two runs had different traces";
             totals.Add(result);
             if (options.Trace || options.Seeds.First == options.Seeds.Last)
-                Console.WriteLine(Line(result));
+                Console.WriteLine(FormatResult(result));
             if (failure is null)
                 continue;
             failures++;
             Report(scenario, failure, options, simulation);
         }
-        if (options.History is not null && last is not null)
+        if (options.History is not null && lastWorkload is not null)
         {
             using StreamWriter writer = options.History.CreateText();
-            HistoryFile.Write(last.History, writer);
+            HistoryFile.Write(lastWorkload.History, writer);
         }
         if (coverage is not null)
             Console.WriteLine(coverage);
         Console.WriteLine($"{totals}, {failures} failed");
-        return failures == 0 && !totals.IsDoubtful ? 0 : 1;
+        return failures == 0 && !totals.HasTooManyUndecided ? 0 : 1;
     }
 
     private static IEnumerable<Scenario> Scenarios(SimulatorOptions options, Simulation simulation)
@@ -50,10 +50,14 @@ internal static class SeedRunner
             yield break;
         }
         for (ulong seed = options.Seeds.First; seed <= options.Seeds.Last; seed++)
-            yield return options.CalmSeconds is { } seconds ? simulation.Scenario(seed, Calm(seconds, options.CalmLoad)) : StoreSimulation.Draw(seed);
+        {
+            yield return options.FaultFreeSeconds is { } seconds
+                ? simulation.Scenario(seed, FaultFreeOptions(seconds, options.FaultFreeLoad))
+                : StoreSimulation.Draw(seed);
+        }
     }
 
-    private static SwarmOptions Calm(int seconds, double load) => new()
+    private static SwarmOptions FaultFreeOptions(int seconds, double load) => new()
     {
         Members = 3,
         RunMicros = seconds * 1_000_000L,
@@ -61,14 +65,14 @@ internal static class SeedRunner
         FaultsPerSecond = new Dictionary<string, double>(),
     };
 
-    private static string Line(ScenarioResult result) => string.Create(CultureInfo.InvariantCulture,
+    private static string FormatResult(ScenarioResult result) => string.Create(CultureInfo.InvariantCulture,
         $"seed {result.Scenario.Seed}: trace {result.TraceHash:X16}, {result.SimulatedMicros / 1e6:F1} s simulated, "
         + $"{result.Actions} actions, {result.Commands} commands");
 
     private static void Report(Scenario scenario, string failure, SimulatorOptions options, Simulation simulation)
     {
-        string what = options.Scenario is null ? $"--seed {scenario.Seed}" : $"--scenario {options.Scenario}";
-        Console.WriteLine($"FAILED seed {scenario.Seed}: {failure}\nREPRODUCE: {Program} {what}");
+        string argument = options.Scenario is null ? $"--seed {scenario.Seed}" : $"--scenario {options.Scenario}";
+        Console.WriteLine($"FAILED seed {scenario.Seed}: {failure}\nREPRODUCE: {Program} {argument}");
         if (options.Shrink)
             Console.WriteLine($"The shortest failing scenario:\n{simulation.Shrink(scenario)}");
     }

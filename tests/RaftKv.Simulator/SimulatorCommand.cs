@@ -6,14 +6,14 @@ namespace RaftKv.Simulator;
 /// <summary>The command line.</summary>
 internal static class SimulatorCommand
 {
-    private const string Story =
+    private const string HelpText =
         "Runs whole clusters in simulated worlds, one for each seed, with faults that the seed decides, and checks everything that "
         + "must hold. A seed that fails fails again, every time.";
 
     public static RootCommand Create()
     {
-        Option<SeedRange?> seed = new("--seed") { Description = "One seed.", CustomParser = Seeds };
-        Option<SeedRange?> seeds = new("--seeds") { Description = "Seeds FROM..TO, both included; default 1..100.", CustomParser = Seeds };
+        Option<SeedRange?> seed = new("--seed") { Description = "One seed.", CustomParser = ParseSeeds };
+        Option<SeedRange?> seeds = new("--seeds") { Description = "Seeds FROM..TO, both included; default 1..100.", CustomParser = ParseSeeds };
         Option<FileInfo?> scenario = new("--scenario") { Description = "A scenario file in place of seeds." };
         Option<bool> trace = new("--trace") { Description = "Prints a line for every change of a member's state." };
         Option<bool> twice = new("--twice") { Description = "Runs each seed twice and demands the same trace hash." };
@@ -22,31 +22,31 @@ internal static class SimulatorCommand
         Option<FileInfo?> history = new("--history") { Description = "Writes the history of the last run to a file." };
         Option<int?> calm = new("--calm") { Description = "Seconds of virtual time without faults, with three members." };
         Option<double> load = new("--load") { Description = "Client actions a second of a calm run.", DefaultValueFactory = _ => 30 };
-        load.Validators.Add(given =>
+        load.Validators.Add(result =>
         {
-            if (given.GetValueOrDefault<double>() is not (> 0 and <= 10_000))
-                given.AddError("--load is above 0 and at most 10000.");
+            if (result.GetValueOrDefault<double>() is not (> 0 and <= 10_000))
+                result.AddError("--load is above 0 and at most 10000.");
         });
-        RootCommand command = new(Story) { seed, seeds, scenario, trace, twice, shrink, pairs, calm, load, history };
+        RootCommand command = new(HelpText) { seed, seeds, scenario, trace, twice, shrink, pairs, calm, load, history };
         command.SetAction(parsed => SeedRunner.Run(new SimulatorOptions
         {
             Seeds = parsed.GetValue(seed) ?? parsed.GetValue(seeds) ?? new SeedRange(1, 100),
             Scenario = parsed.GetValue(scenario),
             Trace = parsed.GetValue(trace),
-            Twice = parsed.GetValue(twice),
+            RunsTwice = parsed.GetValue(twice),
             Shrink = parsed.GetValue(shrink),
-            Pairs = parsed.GetValue(pairs),
-            CalmSeconds = parsed.GetValue(calm),
-            CalmLoad = parsed.GetValue(load),
+            PrintsCoverage = parsed.GetValue(pairs),
+            FaultFreeSeconds = parsed.GetValue(calm),
+            FaultFreeLoad = parsed.GetValue(load),
             History = parsed.GetValue(history),
         }));
         return command;
     }
 
-    private static SeedRange? Seeds(ArgumentResult argument)
+    private static SeedRange? ParseSeeds(ArgumentResult argument)
     {
-        string[] ends = argument.Tokens[0].Value.Split("..");
-        if (ends.Length is 1 or 2 && ulong.TryParse(ends[0], out ulong first) && ulong.TryParse(ends[^1], out ulong last) && first <= last)
+        string[] bounds = argument.Tokens[0].Value.Split("..");
+        if (bounds.Length is 1 or 2 && ulong.TryParse(bounds[0], out ulong first) && ulong.TryParse(bounds[^1], out ulong last) && first <= last)
             return new SeedRange(first, last);
         argument.AddError($"'{argument.Tokens[0].Value}' is neither a seed nor a range of seeds such as 1..1000.");
         return null;

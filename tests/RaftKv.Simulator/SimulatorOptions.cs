@@ -9,16 +9,16 @@ internal sealed class SimulatorOptions
 
     public bool Trace { get; init; }
 
-    public bool Twice { get; init; }
+    public bool RunsTwice { get; init; }
 
     public bool Shrink { get; init; }
 
-    public bool Pairs { get; init; }
+    public bool PrintsCoverage { get; init; }
 
-    public int? CalmSeconds { get; init; }
+    public int? FaultFreeSeconds { get; init; }
 
     /// <summary>Actions a second of a calm run.</summary>
-    public required double CalmLoad { get; init; }
+    public required double FaultFreeLoad { get; init; }
 
     public FileInfo? History { get; init; }
 }

@@ -45,7 +45,7 @@ public static class StoreSimulation
         if (scenario.Steps.Any(static step => step.Words == "witness"))
             return scenario;
         // The first build has no leases, which nearly all of these workloads need.
-        if (!isLong && scenario.Build == Builds.First)
+        if (!isLong && scenario.Build == SimulatedBuilds.First)
             return scenario;
         bool isForQuota = !isLong && !random.Chance(ApplicationShare);
         if (isForQuota && (scenario.DemandsProgress || !random.Chance(QuotaShare)))
@@ -54,9 +54,9 @@ public static class StoreSimulation
         List<ScenarioStep> steps = [];
         foreach (WorkloadKind kind in Kinds)
         {
-            SplittableRandom own = random.Fork(kind.Name);
-            if (own.Chance(share) || (isForQuota && kind.Name == "quota"))
-                kind.Draw(new WorkloadPlan(kind.Name, scenario, own, steps));
+            SplittableRandom workloadRandom = random.Fork(kind.Name);
+            if (workloadRandom.Chance(share) || (isForQuota && kind.Name == "quota"))
+                kind.Draw(new WorkloadPlan(kind.Name, scenario, workloadRandom, steps));
         }
         // The workloads' settings come first, because a store takes its options when the first action opens it.
         return scenario.With([.. steps.Concat(scenario.Steps).OrderBy(static step => step.AtMicros)]);
@@ -66,10 +66,10 @@ public static class StoreSimulation
     public static bool IsLong(ulong seed) => new SplittableRandom(seed).Fork("length").Chance(LongShare);
 
     /// <summary>Whether a scenario has a workload, such as <c>jobs</c>.</summary>
-    public static bool Has(Scenario scenario, string workload) =>
+    public static bool HasWorkload(Scenario scenario, string workload) =>
         scenario.Steps.Any(step => step.Words.Contains($" app {workload} on", StringComparison.Ordinal));
 
-    internal static KeyValueWorkload CreateWorkload(Coverage? coverage)
+    internal static KeyValueWorkload CreateWorkload(FeatureCoverage? coverage)
     {
         KeyValueWorkload workload = new();
         workload.Application = new SimulatedApplication(workload, Kinds, coverage);

@@ -13,7 +13,7 @@ internal sealed class SmokeCluster
     private const int ValueBytes = 8 * 1024;
 
     // Emulated processors are slow.
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(2);
 
     private static readonly Dictionary<NodeId, EndPoint> Addresses =
         Enumerable.Range(1, 3).ToDictionary(id => new NodeId(id), EndPoint (id) => new IPEndPoint(IPAddress.Loopback, 23830 + id));
@@ -72,7 +72,7 @@ internal sealed class SmokeCluster
     {
         long revision = await WriteAsync();
         await UntilAsync(() => _members[0].BackupStatus?.Revision >= revision, "the newest write is in a backup");
-        KeyValueStoreOptions options = new() { DataDirectory = Path.Combine(_directory, "restored"), RequestTimeout = Patience };
+        KeyValueStoreOptions options = new() { DataDirectory = Path.Combine(_directory, "restored"), RequestTimeout = WaitLimit };
         RestorePoint.Find(new RestoreOptions { Folder = Backups }).Restore(options);
         await using (KeyValueStore restored = await KeyValueStore.OpenAsync(options))
             await CheckAcknowledgedAsync(restored);
@@ -98,12 +98,12 @@ internal sealed class SmokeCluster
 
     private static async Task UntilAsync(Func<bool> condition, string what)
     {
-        using CancellationTokenSource deadline = new(Patience);
+        using CancellationTokenSource deadline = new(WaitLimit);
         using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20), TimeProvider.System);
         while (!condition())
         {
             if (deadline.IsCancellationRequested)
-                throw new TimeoutException($"Waited {Patience} in vain until {what}.");
+                throw new TimeoutException($"Waited {WaitLimit} in vain until {what}.");
             await timer.WaitForNextTickAsync(CancellationToken.None);
         }
     }
@@ -139,7 +139,7 @@ internal sealed class SmokeCluster
         NodeId = member,
         Members = Addresses,
         Listen = (IPEndPoint)Addresses[member],
-        RequestTimeout = Patience,
+        RequestTimeout = WaitLimit,
         CheckpointBytes = 64 * 1024,
         LogSegmentBytes = 128 * 1024,
         LogBytesKeptMax = 128 * 1024,

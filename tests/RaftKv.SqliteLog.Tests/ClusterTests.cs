@@ -31,7 +31,7 @@ public sealed class ClusterTests
     [InlineData("DELETE FROM hard_states WHERE grp = 9223372036854775805")]
     public async Task A_member_with_a_damaged_log_is_rebuilt_and_rejoins_the_quorum(string damage)
     {
-        await using SqliteCluster cluster = await SqliteCluster.StartAsync(founders: 3);
+        await using SqliteCluster cluster = await SqliteCluster.StartAsync(initialMembers: 3);
         await cluster.UntilAllVoteAsync();
         await cluster.StopAsync(3);
         string store = Path.Combine(cluster.DirectoryOf(3), "store", MvccStore.FileName);
@@ -47,9 +47,9 @@ public sealed class ClusterTests
 
         await cluster.OpenAsync(3);
 
-        await Until.True(() => cluster.Said("Node 3, group 0 discarded its damaged log"), "it begins a new log");
+        await Until.True(() => cluster.Reported("Node 3, group 0 discarded its damaged log"), "it begins a new log");
         await Until.True(
-            () => cluster.Said("Node 3, group 0 installed a snapshot") || cluster.Said("Node 3, group 0 was rebuilt"), "it has the state");
+            () => cluster.Reported("Node 3, group 0 installed a snapshot") || cluster.Reported("Node 3, group 0 was rebuilt"), "it has the state");
         await cluster.UntilAllVoteAsync();
         await AgreeAsync(cluster, (await cluster[1].PutAsync("k", "v")).Revision);
         await cluster.StopAsync(1);
@@ -59,14 +59,14 @@ public sealed class ClusterTests
     [Fact]
     public async Task A_leader_whose_flush_fails_stops_and_the_others_keep_what_was_acknowledged()
     {
-        await using SqliteCluster cluster = await SqliteCluster.StartAsync(founders: 3);
+        await using SqliteCluster cluster = await SqliteCluster.StartAsync(initialMembers: 3);
         long revision = (await cluster[1].PutAsync("k", "v")).Revision;
         int leader = (int)(await cluster[1].WaitForLeaderAsync()).Value;
         WatchedStore store = cluster.StoreOf(leader).Fail("Flush");
 
         await cluster[(leader % 3) + 1].PutAsync("meanwhile", "v");
 
-        await Assert.ThrowsAsync<RaftKvException>(() => cluster[leader].Completion.WaitAsync(Until.Patience));
+        await Assert.ThrowsAsync<RaftKvException>(() => cluster[leader].Completion.WaitAsync(Until.WaitLimit));
         await cluster.StopAsync(leader);
         Assert.Equal(["Dispose"], store.CallsAfterFailure);
         await cluster.OpenAsync(leader);
@@ -83,7 +83,7 @@ public sealed class ClusterTests
         using Process program = Process.Start(start)!;
         try
         {
-            Assert.Contains("this is start 2.", await program.StandardOutput.ReadToEndAsync().WaitAsync(Until.Patience), StringComparison.Ordinal);
+            Assert.Contains("this is start 2.", await program.StandardOutput.ReadToEndAsync().WaitAsync(Until.WaitLimit), StringComparison.Ordinal);
         }
         finally
         {

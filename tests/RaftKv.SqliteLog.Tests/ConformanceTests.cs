@@ -16,10 +16,10 @@ public sealed class ConformanceTests
     {
         using LogStoreHarness harness = LogStoreHarness.OnFiles(folder => new SqliteLogStore(folder));
 
-        bool wasJudgedInFull = LogStoreConformance.Run(name, harness);
+        bool wasFullyChecked = LogStoreConformance.Run(name, harness);
 
         // In real files the power is cut between calls only; within a commit it is SQLite's promise.
-        Assert.True(wasJudgedInFull || !harness.CutsPower || name.Contains("within_a_flush", StringComparison.Ordinal));
+        Assert.True(wasFullyChecked || !harness.CutsPower || name.Contains("within_a_flush", StringComparison.Ordinal));
     }
 
     [Theory]

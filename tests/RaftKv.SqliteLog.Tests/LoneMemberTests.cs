@@ -228,7 +228,7 @@ public sealed class LoneMemberTests : IDisposable
     [Fact]
     public async Task Several_groups_share_one_log_store_and_one_of_them_can_be_removed()
     {
-        RaftNodeOptions options = new() { DataDirectory = At("data"), OpenLog = Sqlite, RequestTimeout = Until.Patience };
+        RaftNodeOptions options = new() { DataDirectory = At("data"), OpenLog = Sqlite, RequestTimeout = Until.WaitLimit };
         for (int run = 1; run <= 2; run++)
         {
             await using NodeHost host = await NodeHost.OpenAsync(options);
@@ -250,7 +250,7 @@ public sealed class LoneMemberTests : IDisposable
     public async Task An_application_keeps_the_log_store_in_its_log_directory()
     {
         HostApplicationBuilder builder = new(new HostApplicationBuilderSettings { ContentRootPath = _folder.Path, DisableDefaults = true });
-        builder.AddRaftKv(options => (options.OpenLog, options.LogDirectory, options.RequestTimeout) = (Sqlite, "fast", Until.Patience));
+        builder.AddRaftKv(options => (options.OpenLog, options.LogDirectory, options.RequestTimeout) = (Sqlite, "fast", Until.WaitLimit));
         using IHost host = builder.Build();
         await host.StartAsync();
 
@@ -269,7 +269,7 @@ public sealed class LoneMemberTests : IDisposable
         OpenLog = open,
         ClusterId = cluster,
         LogSegmentBytes = 64 * 1024,
-        RequestTimeout = Until.Patience,
+        RequestTimeout = Until.WaitLimit,
         LoggerFactory = _log,
     };
 

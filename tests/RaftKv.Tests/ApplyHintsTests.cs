@@ -36,7 +36,7 @@ public sealed class ApplyHintsTests : IDisposable
     [Fact]
     public async Task TakeObserved_reports_a_watch_for_as_long_as_it_waits()
     {
-        Task waiting = _machine.Signal.ReachAsync(2, TestContext.Current.CancellationToken);
+        Task waiting = _machine.Signal.WaitForRevisionAsync(2, TestContext.Current.CancellationToken);
         Assert.Equal([true, true], [Hints.TakeObserved(), Hints.TakeObserved()]);
         _machine.Signal.Publish(2);
         await waiting;

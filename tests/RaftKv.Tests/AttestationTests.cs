@@ -37,11 +37,11 @@ public sealed class AttestationTests
         const int Puts = 6000;
         const int Odd = 2;
         await using Trio trio = await Trio.OpenAsync(logBytesKeptMax: 0, TimeSpan.FromMilliseconds(40));
-        foreach (int place in (int[])[0, 1])
+        foreach (int location in (int[])[0, 1])
         {
-            await trio.Stores[place].DisposeAsync();
-            trio.WithoutCheckpoints.Add(place);
-            await trio.ReopenAsync(place);
+            await trio.Stores[location].DisposeAsync();
+            trio.WithoutCheckpoints.Add(location);
+            await trio.ReopenAsync(location);
         }
         await PutManyAsync(trio, Puts);
         await trio.Stores[Odd].DisposeAsync();
@@ -125,7 +125,7 @@ public sealed class AttestationTests
         switch (finder)
         {
             case "read":
-                await Assert.ThrowsAsync<RaftKvException>(() => Patient.AskAsync(() => damaged.GetAsync("k700", cancellationToken: Cancel)));
+                await Assert.ThrowsAsync<RaftKvException>(() => Patient.QueryAsync(() => damaged.GetAsync("k700", cancellationToken: Cancel)));
                 break;
             case "watch":
                 IAsyncEnumerable<WatchBatch> history = damaged.WatchAsync(KeyRange.Prefix("k700"), new WatchOptions { FromRevision = 2 }, Cancel);
@@ -181,9 +181,9 @@ public sealed class AttestationTests
 
     // Made twice it writes the same.
     private static Task<PutResult> PutAsync(KeyValueStore store, int number) =>
-        Patient.AskAsync(() => store.PutAsync($"k{number}", $"value {number}", cancellationToken: Cancel));
+        Patient.QueryAsync(() => store.PutAsync($"k{number}", $"value {number}", cancellationToken: Cancel));
 
     // It goes on in its own time.
     private static Task<KeyValue?> ReadAsync(KeyValueStore store, string key) =>
-        Patient.AskAsync(() => store.GetAsync(key, cancellationToken: Cancel), isMended: true);
+        Patient.QueryAsync(() => store.GetAsync(key, cancellationToken: Cancel), isRepaired: true);
 }

@@ -63,9 +63,9 @@ public sealed class CommandMemoryTests : IDisposable
         cluster.RunUntil(() => writes.All(write => write.IsOver));
         for (int i = 0; i < writes.Length; i++)
         {
-            Assert.Equal(OperationStatus.Done, ResultCodec.TryRead(writes[i].Result!.Value.Payload, out StoreResult answer));
-            Assert.Equal(StoreStatus.Applied, answer.Status);
-            written.Add(answer.Revision, first + i);
+            Assert.Equal(OperationStatus.Done, ResultCodec.TryRead(writes[i].Result!.Value.Payload, out StoreResult response));
+            Assert.Equal(StoreStatus.Applied, response.Status);
+            written.Add(response.Revision, first + i);
         }
     }
 

@@ -31,7 +31,7 @@ public sealed class ConfigurationTests
             [new NodeId(2)] = new DnsEndPoint("db2.example", 7002),
             [new NodeId(3)] = IPEndPoint.Parse("[::1]:7003"),
         }, options.Members);
-        Assert.Empty(options.Mistakes());
+        Assert.Empty(options.Validate());
     }
 
     [Fact]
@@ -40,7 +40,7 @@ public sealed class ConfigurationTests
         KeyValueStoreOptions options = Bind("""{ "DataDirectory": "data" }""");
 
         Assert.Equal((new NodeId(1), null, 0), (options.NodeId, options.Listen, options.Members.Count));
-        Assert.Empty(options.Mistakes());
+        Assert.Empty(options.Validate());
     }
 
     [Fact]
@@ -73,12 +73,12 @@ public sealed class ConfigurationTests
     [InlineData("""{ "Members": { "1": "" } }""", "Members:1 is empty")]
     [InlineData("""{ "Members": [ "127.0.0.1:7001" ] }""", "Members:0 is '0'")]
     [InlineData("""{ "Certificates": "certificates/" }""", "Certificates cannot be set by configuration")]
-    public async Task An_invalid_value_is_reported_with_its_key(string json, string said)
+    public async Task An_invalid_value_is_reported_with_its_key(string json, string output)
     {
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => KeyValueStore.OpenAsync(Bind(json)));
 
         Assert.Equal(RaftKvError.InvalidOptions, refusal.Error);
-        Assert.StartsWith(said, refusal.Message, StringComparison.Ordinal);
+        Assert.StartsWith(output, refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -36,7 +36,7 @@ public sealed class ConnectionProviderTests
         int leader = (int)(await cluster.Stores[0].WaitForLeaderAsync(Token)).Value - 1;
 
         cluster.Providers[leader].Fault = fault;
-        await cluster.UntilSaidAsync(words);
+        await cluster.UntilReportedAsync(words);
         long revision = (await cluster.Stores[(leader + 1) % 3].PutAsync("meanwhile", "v", cancellationToken: Token)).Revision;
         cluster.Providers[leader].Mend();
 
@@ -51,7 +51,7 @@ public sealed class ConnectionProviderTests
     public async Task A_provider_that_throws_is_logged_once_and_retried()
     {
         await using Cluster cluster = await Cluster.StartAsync(Fault.ProviderThrows);
-        await cluster.UntilSaidAsync("no line to member-2");
+        await cluster.UntilReportedAsync("no line to member-2");
         await Until.True(() => cluster.Providers[0].Accepts > 3, "it accepts again");
 
         cluster.Providers[0].Mend();
@@ -69,7 +69,7 @@ public sealed class ConnectionProviderTests
         await using Cluster cluster = await Cluster.StartAsync(fault);
         await cluster.Stores[1].PutAsync("k", "v", cancellationToken: Token);
 
-        await cluster.Stores[0].DisposeAsync().AsTask().WaitAsync(Until.Patience, Token);
+        await cluster.Stores[0].DisposeAsync().AsTask().WaitAsync(Until.WaitLimit, Token);
 
         Assert.True(cluster.Stores[0].Completion.IsCompletedSuccessfully);
     }
@@ -78,15 +78,15 @@ public sealed class ConnectionProviderTests
     public void Settings_that_conflict_with_a_connection_provider_are_reported()
     {
         Provider provider = new([]);
-        IPEndPoint place = new(IPAddress.Loopback, 7001);
+        IPEndPoint location = new(IPAddress.Loopback, 7001);
 
         string Mistake(KeyValueStoreOptions options) => Assert.Single(options.FindMistakes());
 
-        Assert.Contains("leave Listen", Mistake(new() { DataDirectory = "d", Connections = provider, Listen = place }), StringComparison.Ordinal);
+        Assert.Contains("leave Listen", Mistake(new() { DataDirectory = "d", Connections = provider, Listen = location }), StringComparison.Ordinal);
         Assert.Contains(
-            "needs Address", Mistake(new() { DataDirectory = "d", Connections = provider, JoinThrough = place }), StringComparison.Ordinal);
+            "needs Address", Mistake(new() { DataDirectory = "d", Connections = provider, JoinThrough = location }), StringComparison.Ordinal);
         Assert.Contains(
-            "set SharedSecret", Mistake(new() { DataDirectory = "d", Connections = provider, Peers = $"{place}" }), StringComparison.Ordinal);
+            "set SharedSecret", Mistake(new() { DataDirectory = "d", Connections = provider, Peers = $"{location}" }), StringComparison.Ordinal);
     }
 
     private sealed class Cluster : IAsyncDisposable
@@ -112,7 +112,7 @@ public sealed class ConnectionProviderTests
                     Members = MemberEndPoint.ParseMembers("1=member-1:1,2=member-2:2,3=member-3:3"),
                     Connections = cluster.Providers[id - 1],
                     SharedSecret = "a secret of all replicas",
-                    RequestTimeout = Until.Patience,
+                    RequestTimeout = Until.WaitLimit,
                     StopTimeout = TimeSpan.FromSeconds(0.2),
                     LoggerFactory = cluster.Log,
                 }));
@@ -120,7 +120,7 @@ public sealed class ConnectionProviderTests
             return cluster;
         }
 
-        public Task UntilSaidAsync(string words) =>
+        public Task UntilReportedAsync(string words) =>
             Until.True(() => Log.Lines.Any(line => line.Contains(words, StringComparison.Ordinal)), $"the log says '{words}'");
 
         public async ValueTask DisposeAsync()
@@ -133,7 +133,7 @@ public sealed class ConnectionProviderTests
     private sealed class Provider(List<Provider> all) : IConnectionProvider
     {
         private readonly Channel<MemberConnection> _arrived = Channel.CreateUnbounded<MemberConnection>();
-        private readonly TaskCompletionSource _mended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private readonly TaskCompletionSource _repaired = new(TaskCreationOptions.RunContinuationsAsynchronously);
         private int _blocked;
 
         public Fault Fault { get; set; }
@@ -143,7 +143,7 @@ public sealed class ConnectionProviderTests
         public void Mend()
         {
             Fault = Fault.None;
-            _mended.TrySetResult();
+            _repaired.TrySetResult();
         }
 
         public async ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken)
@@ -166,14 +166,14 @@ public sealed class ConnectionProviderTests
         {
             // One call only: the pool is also that of other tests.
             if (Fault == Fault.StreamBlocks && Interlocked.Increment(ref _blocked) == 1)
-                _mended.Task.Wait(Token);
+                _repaired.Task.Wait(Token);
             return Fault == Fault.StreamThrows ? throw new InvalidOperationException("the cable is cut")
-                : Fault == Fault.StreamHangs ? _mended.Task : Task.CompletedTask;
+                : Fault == Fault.StreamHangs ? _repaired.Task : Task.CompletedTask;
         }
 
         private Task MisbehaveAsync(string words) =>
             Fault == Fault.ProviderThrows ? throw new InvalidOperationException(words)
-                : Fault == Fault.ProviderHangs ? _mended.Task : Task.CompletedTask;
+                : Fault == Fault.ProviderHangs ? _repaired.Task : Task.CompletedTask;
     }
 
     private sealed class PipeEnd(Provider owner, Stream input, Stream output) : MemoryStream

@@ -31,7 +31,7 @@ public sealed class FailoverTests : IAsyncDisposable
             follower.Leases.KeepAliveAsync(lease, Token).AsTask(),
             follower.PutAsync("k", "v", new PutOptions { Lease = lease }, Token).AsTask(),
             follower.GetAsync("k", cancellationToken: Token).AsTask(),
-        })).WaitAsync(Until.Patience, Token);
+        })).WaitAsync(Until.WaitLimit, Token);
 
         Assert.Equal(2, (await followers[0].GetAsync("k", cancellationToken: Token))!.Version);
         Assert.NotEqual(new NodeId(leader), followers[0].Leader);
@@ -86,7 +86,7 @@ public sealed class FailoverTests : IAsyncDisposable
                 Members = MemberEndPoint.ParseMembers("1=member-1:1,2=member-2:2,3=member-3:3"),
                 Connections = port,
                 TimeProvider = time,
-                RequestTimeout = Until.Patience,
+                RequestTimeout = Until.WaitLimit,
                 StopTimeout = TimeSpan.FromSeconds(0.2),
             }));
         }

@@ -20,8 +20,8 @@ public sealed class FormatWaitTests
             {
                 Seed = 1,
                 Members = 1,
-                Formats = Builds.Formats(Builds.Last, 1, Builds.KeyValueFormatMax),
-                OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, StateLedger.Files, wakesWatchesInline: true),
+                Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
+                OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, StateLedger.StoreOptions, wakesWatchesInline: true),
             });
             SimulatedNode node = cluster.Nodes[0];
             cluster.RunUntil(() => node.IsWorking);
@@ -29,7 +29,7 @@ public sealed class FormatWaitTests
             Task granted = store.Leases.GrantAsync(TimeSpan.FromHours(1)).AsTask();
             for (int step = 0; step < steps; step++)
                 cluster.Step();
-            wasActive = node.Requests!.Status.ActiveFormat == node.Speaks.Max;
+            wasActive = node.Requests!.Status.ActiveFormat == node.ProcessFormats.Max;
 
             node.Conditions.DiskHangs = isOnlyDisk;
             if (!isOnlyDisk)

@@ -27,9 +27,9 @@ public sealed class KeyValueStateMachineTests
         for (int round = 0; round < 30; round++)
         {
             StoreCommand[] commands = [.. Enumerable.Range(0, random.Range(1, 8)).Select(_ => generator.Command())];
-            CollectedResults answers = Apply(machine, commands, ref index, round < 10 ? MachineFormat.First : MachineFormat.Second);
+            CollectedResults responses = Apply(machine, commands, ref index, round < 10 ? MachineFormat.First : MachineFormat.Second);
             for (int i = 0; i < commands.Length; i++)
-                Assert.Equal(Text.Of(model.Apply(commands[i])), Text.Of(answers[i]));
+                Assert.Equal(Text.Of(model.Apply(commands[i])), Text.Of(responses[i]));
             generator.Revision = model.Revision;
             CompareReads(machine, model, generator, random);
             if (machine.CheckpointDue)
@@ -95,12 +95,12 @@ public sealed class KeyValueStateMachineTests
         using KeyValueStateMachine machine = new(new SimulatedDisk(new SplittableRandom(1)).Root, Small);
         byte[][] noise = [[], [0], [99, 1, 2], [MachineFormat.First, 1, 7]];
         Command[] commands = [.. noise.Select((bytes, i) => new Command(new LogPosition(new Term(1), new LogIndex(i + 1)), bytes))];
-        CollectedResults answers = new(commands.Length);
+        CollectedResults responses = new(commands.Length);
 
-        machine.Apply(commands, answers);
+        machine.Apply(commands, responses);
 
         for (int i = 0; i < commands.Length; i++)
-            Assert.Equal(StoreStatus.Malformed, answers[i].Status);
+            Assert.Equal(StoreStatus.Malformed, responses[i].Status);
         Assert.Equal(1, machine.Store.Revision);
         Assert.Equal(new LogIndex(commands.Length), machine.Applied.Index);
     }
@@ -112,14 +112,14 @@ public sealed class KeyValueStateMachineTests
         byte[] key = new byte[MvccStore.KeyBytesMax + 1];
         long index = 0;
 
-        CollectedResults answers = Apply(machine,
+        CollectedResults responses = Apply(machine,
         [
             new OperationCommand(Operation.Put(key, key)),
             new OperationCommand(Operation.Nested(Transaction.When().Then(Operation.Put("k", "v")).Else(Operation.Put(key, key)))),
         ], ref index);
 
-        Assert.Equal(StoreStatus.Malformed, answers[0].Status);
-        Assert.Equal(StoreStatus.Malformed, answers[1].Status);
+        Assert.Equal(StoreStatus.Malformed, responses[0].Status);
+        Assert.Equal(StoreStatus.Malformed, responses[1].Status);
         Assert.Equal(1, machine.Store.Revision);
     }
 
@@ -176,8 +176,8 @@ public sealed class KeyValueStateMachineTests
         Apply(machine, [.. Enumerable.Range(0, Keys).Select(n => new OperationCommand(Operation.Put($"k{n:D4}", "v")))], ref index);
         LogPosition applied = machine.Applied;
         OperationCommand deletion = new(Operation.Delete(KeyRange.Between("k0001", "k2999")));
-        int asked = 0;
-        machine.Settings = new() { IsGivenUp = () => ++asked > 2 };
+        int requested = 0;
+        machine.Settings = new() { IsAbandoned = () => ++requested > 2 };
 
         long given = index;
         Assert.Throws<OperationCanceledException>(() => Apply(machine, [deletion], ref given));
@@ -228,7 +228,7 @@ public sealed class KeyValueStateMachineTests
             long revision = random.Chance(0.5) ? 0 : oldest + random.Next(model.Revision - oldest + 1);
             int limit = random.Next(4);
             bool keysOnly = random.Chance(0.3);
-            RangeResult found = Queries.Result(snapshot.Range(
+            RangeResult found = Queries.ToResult(snapshot.Range(
                 Queries.Range(keys, new RangeOptions { Revision = revision, Limit = limit, KeysOnly = keysOnly })), snapshot.Revision);
             Assert.Equal(Text.Of(model.Range(keys, revision, limit, keysOnly)), Text.Of(found));
         }

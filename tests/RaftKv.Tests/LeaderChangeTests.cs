@@ -12,23 +12,23 @@ public sealed class LeaderChangeTests
     [Fact]
     public async Task A_sole_member_reports_that_it_leads_until_it_stops()
     {
-        List<LeaderChange> told = [];
+        List<LeaderChange> reported = [];
         await using (OneMember one = await OneMember.OpenAsync())
         {
             await one.Store.PutAsync("k", "v");
             Task following = FollowAsync(one.Store);
-            await Until.True(() => told.Count > 0, "the first change is told");
+            await Until.True(() => reported.Count > 0, "the first change is told");
             await one.Store.DisposeAsync();
             await following;
         }
 
-        Assert.Equal((new NodeId(1), LeaderChangeReason.Started), (told[0].Leader, told[0].Reason));
-        Assert.Equal((null, LeaderChangeReason.MemberStopped), (told[^1].Leader, told[^1].Reason));
+        Assert.Equal((new NodeId(1), LeaderChangeReason.Started), (reported[0].Leader, reported[0].Reason));
+        Assert.Equal((null, LeaderChangeReason.MemberStopped), (reported[^1].Leader, reported[^1].Reason));
 
         async Task FollowAsync(KeyValueStore store)
         {
             await foreach (LeaderChange change in store.WatchLeaderAsync())
-                told.Add(change);
+                reported.Add(change);
         }
     }
 

@@ -195,12 +195,12 @@ public sealed class StoreRecoveryTests
         foreach (Socket socket in sockets)
             socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         Dictionary<NodeId, EndPoint> members = sockets.Index().ToDictionary(
-            place => new NodeId(place.Index + 1), place => place.Item.LocalEndPoint!);
-        return [.. sockets.Select((socket, place) => new KeyValueStoreOptions
+            location => new NodeId(location.Index + 1), location => location.Item.LocalEndPoint!);
+        return [.. sockets.Select((socket, location) => new KeyValueStoreOptions
         {
-            DataDirectory = Path.Combine(folder, $"new-{place}"),
+            DataDirectory = Path.Combine(folder, $"new-{location}"),
             ClusterId = "orders-2",
-            NodeId = new NodeId(place + 1),
+            NodeId = new NodeId(location + 1),
             Members = members,
             ListenSocket = socket,
             TickInterval = TimeSpan.FromMilliseconds(20),

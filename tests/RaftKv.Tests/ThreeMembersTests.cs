@@ -58,8 +58,8 @@ public sealed class ThreeMembersTests
         for (int i = 0; i < Puts; i += 500)
             await Task.WhenAll(Enumerable.Range(i, 500).Select(n => writer.PutAsync($"k{n}", value, cancellationToken: Cancel).AsTask()));
         // Checkpoints, and giving up what they hold, come after the answers.
-        foreach (int place in Enumerable.Range(0, 3).Where(place => place != behind))
-            await trio.UntilLogIsShorterAsync(place, Puts);
+        foreach (int location in Enumerable.Range(0, 3).Where(location => location != behind))
+            await trio.UntilLogIsShorterAsync(location, Puts);
 
         await trio.ReopenAsync(behind);
         Task<List<long>> watching = RevisionsAsync(trio.Stores[behind], Puts + 1);
@@ -104,7 +104,7 @@ public sealed class ThreeMembersTests
             .When(Compare.Version(key).Equal(version - 1))
             .Then(Operation.Put(key, key))
             .Else(Operation.Get(key));
-        TransactionResult done = await Patient.AskAsync(() => store.TransactAsync(put, Cancel));
+        TransactionResult done = await Patient.QueryAsync(() => store.TransactAsync(put, Cancel));
         return done.Succeeded ? done.Revision : ((RangeResult)done.Results[0]).Items[0].ModRevision;
     }
 

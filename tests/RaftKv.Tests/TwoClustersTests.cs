@@ -36,7 +36,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
 
         await OpenAsync(2, 3);
 
-        await Until.True(() => Said(33, "Node 2,").Length > 0 && Said(33, "Node 3,").Length > 0, "both say why they wait");
+        await Until.True(() => Reported(33, "Node 2,").Length > 0 && Reported(33, "Node 3,").Length > 0, "both say why they wait");
 
         // The advice is added when a member has heard that the other is empty too, which may be after its first message.
         await Until.True(
@@ -57,7 +57,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
 
         await OpenAsync(2, 3);
 
-        await Until.True(() => Said(33, "Node 2,").Length > 0 && Said(33, "Node 3,").Length > 0, "both say why they wait");
+        await Until.True(() => Reported(33, "Node 2,").Length > 0 && Reported(33, "Node 3,").Length > 0, "both say why they wait");
         Assert.All((int[])[2, 3], member => Assert.Equal(LogIndex.Zero, _stores[member].Status.Committed));
     }
 
@@ -78,8 +78,8 @@ public sealed class TwoClustersTests : IAsyncDisposable
             await _stores[1].PutAsync("key", "value");
         await EmptyAsync(2, 3);
         await _stores[1].DisposeAsync();
-        DateTime founded = new(2020, 2, 3, 4, 5, 6, DateTimeKind.Utc);
-        File.SetLastWriteTimeUtc(Path.Combine(DirectoryOf(1), "identity"), founded);
+        DateTime bootstrapped = new(2020, 2, 3, 4, 5, 6, DateTimeKind.Utc);
+        File.SetLastWriteTimeUtc(Path.Combine(DirectoryOf(1), "identity"), bootstrapped);
         await FoundAsync(2, 3);
         await _stores[2].PutAsync("key", "another");
 
@@ -87,7 +87,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
 
         const string Both = @"member 1 is at revision 7 and \d+ days old \(since 2020-02-03 04:05:06Z\), member 2 is at revision 2 and .* old";
         foreach (string side in (string[])["Node 1 ", "Node 2 "])
-            await Until.True(() => Said(34, side).Any(line => Regex.IsMatch(line, Both)), $"{side}reports both");
+            await Until.True(() => Reported(34, side).Any(line => Regex.IsMatch(line, Both)), $"{side}reports both");
         Assert.False(_stores[1].Status.IsReady);
         await Until.True(() => _stores.Values.All(store => store.Status.Conflict is not null), "the status of all shows it");
     }
@@ -99,7 +99,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
         _folder.Dispose();
     }
 
-    private string[] Said(int eventId, string by) => [.. _log.Lines(eventId).Where(line => line.StartsWith(by, StringComparison.Ordinal))];
+    private string[] Reported(int eventId, string by) => [.. _log.Lines(eventId).Where(line => line.StartsWith(by, StringComparison.Ordinal))];
 
     private string DirectoryOf(int member) => Path.Combine(_folder.Path, $"{member}");
 

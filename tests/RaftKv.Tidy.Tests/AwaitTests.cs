@@ -10,7 +10,7 @@ public sealed class AwaitTests
     private static readonly string[] MayUseThreadPool =
     [
         // These call the application's functions, JSON converters, event handlers or streams.
-        "OptimisticRunner", "OptimisticTransaction.GetAsync", "UpdatePipeline", "RangeFollower", "LeaderEvents", "StoreCopy",
+        "OptimisticRunner", "OptimisticTransaction.GetAsync", "UpdatePipeline", "RangeFollower", "LeaderEvents", "StoreSnapshotCopy",
         "KeyValueStore.BackupAsync",
 
         // These read the history for watches, which must not delay the apply thread.
@@ -23,7 +23,7 @@ public sealed class AwaitTests
     private static readonly string[] MayBlock =
     [
         // These implement synchronous interfaces: reads of backup files, requests on an operator's connection, and IDisposable.
-        "RangeStream", "TargetAttempt", "OperatorService", "BackupKeeper.Dispose",
+        "RangeStream", "TargetAttempt", "OperatorService", "BackupScheduler.Dispose",
     ];
 
     private static readonly MemberAccessExpressionSyntax[] Accesses =

@@ -29,27 +29,27 @@ public sealed class FolderTests
     // Which files of a project use which, as paths within it without their ending.
     private static List<(string User, string Used)> Uses(string project)
     {
-        Dictionary<string, string> places = [];
+        Dictionary<string, string> locations = [];
         foreach (string file in Repository.Files($"src/{project}/", ".cs"))
         {
-            string place = file[$"src/{project}/".Length..^".cs".Length];
+            string location = file[$"src/{project}/".Length..^".cs".Length];
             foreach (BaseNamespaceDeclarationSyntax space in
                 CSharpSyntaxTree.ParseText(Repository.Read(file)).GetRoot().DescendantNodes().OfType<BaseNamespaceDeclarationSyntax>())
             {
                 foreach (BaseTypeDeclarationSyntax type in space.Members.OfType<BaseTypeDeclarationSyntax>())
-                    places[$"{space.Name}.{type.Identifier.Text}"] = place;
+                    locations[$"{space.Name}.{type.Identifier.Text}"] = location;
             }
         }
 
         List<(string, string)> uses = [];
         foreach (Type type in Assembly.Load(project).GetTypes())
         {
-            if (!places.TryGetValue(OutermostName(type), out string? user))
+            if (!locations.TryGetValue(OutermostName(type), out string? user))
                 continue;
             foreach (Type used in TypeUses.Of(type).Where(used => used.Assembly == type.Assembly))
             {
-                if (places.TryGetValue(OutermostName(used), out string? place) && place != user)
-                    uses.Add((user, place));
+                if (locations.TryGetValue(OutermostName(used), out string? location) && location != user)
+                    uses.Add((user, location));
             }
         }
 

@@ -12,21 +12,21 @@ public sealed partial class MetricsTests
     {
         HashSet<string> used = [.. Repository.Files("src/", ".cs")
             .SelectMany(file => QuotedName().Matches(Repository.Read(file)).Select(match => match.Groups[1].Value))];
-        HashSet<string> told = [.. MarkedName().Matches(Repository.Read(Page)).Select(match => match.Groups[1].Value)];
+        HashSet<string> reported = [.. MarkedName().Matches(Repository.Read(Page)).Select(match => match.Groups[1].Value)];
         Assert.NotEmpty(used);
         Offenders.None([
-            .. used.Except(told).Select(name => $"{name} is not on the page"),
-            .. told.Except(used).Select(name => $"{name} is not in the source")]);
+            .. used.Except(reported).Select(name => $"{name} is not on the page"),
+            .. reported.Except(used).Select(name => $"{name} is not in the source")]);
     }
 
     [Fact]
     public void Every_metric_has_its_documented_unit()
     {
-        Dictionary<string, string> told = MetricRow().Matches(Repository.Read(Page))
+        Dictionary<string, string> reported = MetricRow().Matches(Repository.Read(Page))
             .ToDictionary(match => match.Groups[1].Value, match => match.Groups[2].Value);
-        Assert.NotEmpty(told);
+        Assert.NotEmpty(reported);
         string source = string.Concat(Repository.Files("src/", "Metrics.cs").Select(Repository.Read));
-        Offenders.None(told.Where(row => !Regex.IsMatch(source, $@"""{Regex.Escape(row.Key)}"",[^;]*""{Regex.Escape(row.Value)}"""))
+        Offenders.None(reported.Where(row => !Regex.IsMatch(source, $@"""{Regex.Escape(row.Key)}"",[^;]*""{Regex.Escape(row.Value)}"""))
             .Select(row => $"{row.Key} in {row.Value}"));
     }
 
@@ -35,12 +35,12 @@ public sealed partial class MetricsTests
     {
         string[] used = [.. Repository.Files("src/", ".cs")
             .SelectMany(file => LogMessage().Matches(Repository.Read(file)).Select(match => $"{match.Groups[1].Value} {match.Groups[2].Value}"))];
-        string[] told = [.. EventRow().Matches(Repository.Read(Page)).Select(match => $"{match.Groups[1].Value} {match.Groups[2].Value}")];
+        string[] reported = [.. EventRow().Matches(Repository.Read(Page)).Select(match => $"{match.Groups[1].Value} {match.Groups[2].Value}")];
         Assert.NotEmpty(used);
         Offenders.None(used.GroupBy(entry => entry.Split(' ')[0]).Where(group => group.Count() > 1).Select(group => $"{group.Key} twice"));
         Offenders.None([
-            .. used.Except(told).Select(entry => $"{entry} is not on the page"),
-            .. told.Except(used).Select(entry => $"{entry} is not in the source")]);
+            .. used.Except(reported).Select(entry => $"{entry} is not on the page"),
+            .. reported.Except(used).Select(entry => $"{entry} is not in the source")]);
     }
 
     [GeneratedRegex("\"(raftkv\\.[a-z_.]+)\"")]

@@ -13,7 +13,7 @@ internal sealed partial class HostProcess : IDisposable
     private const int Stop = 19;
     private const int ShownLinesMax = 60;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(3);
 
     private readonly string _host;
 
@@ -48,20 +48,20 @@ internal sealed partial class HostProcess : IDisposable
         get
         {
             int? id = null;
-            Assert.True(SpinWait.SpinUntil(() => _parent.HasExited || (id = Namespaces.ChildOf(_parent.Id)) is not null, Patience));
+            Assert.True(SpinWait.SpinUntil(() => _parent.HasExited || (id = Namespaces.ChildOf(_parent.Id)) is not null, WaitLimit));
             return id;
         }
     }
 
     /// <summary>Waits until it has written something.</summary>
-    public async Task SaysAsync(string text)
+    public async Task ReportsAsync(string text)
     {
-        bool HasSaid() => _lines.Any(line => line.Contains(text, StringComparison.Ordinal));
-        using CancellationTokenSource deadline = new(Patience);
+        bool HasReported() => _lines.Any(line => line.Contains(text, StringComparison.Ordinal));
+        using CancellationTokenSource deadline = new(WaitLimit);
         using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20), TimeProvider.System);
-        while (!HasSaid() && !Ended.IsCompleted && !deadline.IsCancellationRequested)
+        while (!HasReported() && !Ended.IsCompleted && !deadline.IsCancellationRequested)
             await timer.WaitForNextTickAsync(CancellationToken.None);
-        Assert.True(HasSaid(), $"The process on {_host} did not say '{text}':\n{Log}");
+        Assert.True(HasReported(), $"The process on {_host} did not say '{text}':\n{Log}");
     }
 
     /// <summary>Sends SIGTERM and waits for its exit code.</summary>
@@ -74,7 +74,7 @@ internal sealed partial class HostProcess : IDisposable
     public void Freeze()
     {
         Assert.Equal(0, Signal(Id!.Value, Stop));
-        Assert.True(SpinWait.SpinUntil(() => File.ReadAllText($"/proc/{_parent.Id}/stat").Contains(") T ", StringComparison.Ordinal), Patience));
+        Assert.True(SpinWait.SpinUntil(() => File.ReadAllText($"/proc/{_parent.Id}/stat").Contains(") T ", StringComparison.Ordinal), WaitLimit));
     }
 
     /// <summary>Lets it go on.</summary>
@@ -105,7 +105,7 @@ internal sealed partial class HostProcess : IDisposable
     private Task<int> EndByAsync(int signal)
     {
         Send(signal);
-        return Ended.WaitAsync(Patience);
+        return Ended.WaitAsync(WaitLimit);
     }
 
     // Either may have ended by itself meanwhile.

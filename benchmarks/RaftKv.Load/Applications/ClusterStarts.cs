@@ -13,7 +13,7 @@ internal sealed class ClusterStarts : IMeasurement
     private const string Command = "as-starting-replica";
     private const int Replicas = 3;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(1);
     private static readonly Target Faster = Target.RatioAtMost(0.6);
 
     public string Name => "startup";
@@ -71,7 +71,7 @@ internal sealed class ClusterStarts : IMeasurement
         string[] Settings(int replica) =>
         [
             $"--RaftKv:Peers={peers}", $"--RaftKv:Listen={peers.Split(',')[replica]}", $"--RaftKv:DataDirectory={directory}/{replica}",
-            $"--RaftKv:RequestTimeout={Patience}",
+            $"--RaftKv:RequestTimeout={WaitLimit}",
         ];
     }
 
@@ -81,7 +81,7 @@ internal sealed class ClusterStarts : IMeasurement
         Process[] replicas = [.. Enumerable.Range(0, Replicas).Select(replica => ChildProcess.Start([Command, libraries, .. settings(replica)]))];
         try
         {
-            string?[] lines = await Task.WhenAll(replicas.Select(static replica => replica.StandardOutput.ReadLineAsync())).WaitAsync(Patience);
+            string?[] lines = await Task.WhenAll(replicas.Select(static replica => replica.StandardOutput.ReadLineAsync())).WaitAsync(WaitLimit);
             return lines.Contains(null) ? throw new IOException("A replica has ended.") : Stopwatch.GetElapsedTime(start).TotalSeconds;
         }
         finally

@@ -76,9 +76,9 @@ internal sealed class ConsolePages : IMeasurement
             while (next is not null)
             {
                 string rest = next.Length > 0 ? $"&afterId={next}" : "";
-                using JsonDocument answer = JsonDocument.Parse(await client.GetByteArrayAsync(path + rest));
-                bool hasFound = !answer.RootElement.TryGetProperty("items", out JsonElement items) || items.GetArrayLength() > 0;
-                next = !hasFound && answer.RootElement.TryGetProperty("next", out JsonElement after) ? after.GetString() : null;
+                using JsonDocument response = JsonDocument.Parse(await client.GetByteArrayAsync(path + rest));
+                bool hasFound = !response.RootElement.TryGetProperty("items", out JsonElement items) || items.GetArrayLength() > 0;
+                next = !hasFound && response.RootElement.TryGetProperty("next", out JsonElement after) ? after.GetString() : null;
             }
             millis.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
         }

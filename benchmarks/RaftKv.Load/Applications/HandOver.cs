@@ -19,7 +19,7 @@ internal sealed partial class HandOver : IDisposable
     private const int KillsMax = 40;
     private const double SecondsMax = 2;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(30);
 
     private readonly ConcurrentDictionary<int, int> _processes = [];
@@ -142,9 +142,9 @@ internal sealed partial class HandOver : IDisposable
 
     private static async Task UntilAsync(Func<Task<bool>> isSo)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitLimit);
         while (!await IsSoAsync())
-            await Task.Delay(Pause, patience.Token);
+            await Task.Delay(Pause, timeout.Token);
 
         async Task<bool> IsSoAsync()
         {

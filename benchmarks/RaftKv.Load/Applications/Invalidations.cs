@@ -9,7 +9,7 @@ namespace RaftKv.Load.Applications;
 internal sealed class Invalidations : IMeasurement
 {
     private static readonly HybridCacheEntryOptions ReadOnly = new() { Flags = HybridCacheEntryFlags.DisableUnderlyingData };
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(30);
 
     public string Name => "invalidations";
 
@@ -55,8 +55,8 @@ internal sealed class Invalidations : IMeasurement
             {
                 while (await receiver.Cache.GetOrCreateAsync<string?>("key", _ => default, ReadOnly) is not null)
                 {
-                    if (Stopwatch.GetElapsedTime(start) > Patience)
-                        throw new TimeoutException($"A replica still has its copy {Patience} after the removal.");
+                    if (Stopwatch.GetElapsedTime(start) > WaitLimit)
+                        throw new TimeoutException($"A replica still has its copy {WaitLimit} after the removal.");
                     await Task.Yield();
                 }
             }

@@ -9,7 +9,7 @@ internal sealed class Starts : IMeasurement
     private const int Rounds = 9;
     private const double MillisMax = 100;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(4);
 
     public string Name => "starts";
@@ -43,9 +43,9 @@ internal sealed class Starts : IMeasurement
         long start = Stopwatch.GetTimestamp();
         using ServerProcess shop = new([program, .. settings], $"{client.BaseAddress}");
         shop.Start();
-        while (Stopwatch.GetElapsedTime(start) < Patience)
+        while (Stopwatch.GetElapsedTime(start) < WaitLimit)
         {
-            if (await TryReadAsync(client) is { } answer && answer.Contains(expected, StringComparison.Ordinal))
+            if (await TryReadAsync(client) is { } response && response.Contains(expected, StringComparison.Ordinal))
                 return Stopwatch.GetElapsedTime(start).TotalMilliseconds;
             shop.ThrowIfEnded();
             await Task.Delay(Pause);

@@ -13,7 +13,7 @@ internal sealed class Watches : IMeasurement
     private const int KeysPerPut = 100;
     private const int Rounds = 3;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(3);
 
     public string Name => "watches";
 
@@ -23,14 +23,14 @@ internal sealed class Watches : IMeasurement
         string address = server.Leader.Address;
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = address, RequestTimeout = TimeSpan.FromMinutes(1) });
         long from = (await client.PutAsync("watches", "")).Revision + 1;
-        using SemaphoreSlim told = new(0);
+        using SemaphoreSlim reported = new(0);
         using CancellationTokenSource enough = new();
         long before = GC.GetTotalMemory(forceFullCollection: true);
         long start = Stopwatch.GetTimestamp();
         // One more than are counted: the server takes them up in their order, so when the last one is told of a change, all are there.
-        Task[] watching = [.. Enumerable.Range(0, Count + 1).Select(number => FollowAsync(client, number, from, told, enough.Token))];
+        Task[] watching = [.. Enumerable.Range(0, Count + 1).Select(number => FollowAsync(client, number, from, reported, enough.Token))];
         await client.PutAsync(Key(Count), Value(0));
-        await told.WaitAsync(Patience);
+        await reported.WaitAsync(WaitLimit);
 
         List<double> seconds = [Stopwatch.GetElapsedTime(start).TotalSeconds];
         for (int round = 0; round < Rounds; round++)
@@ -39,7 +39,7 @@ internal sealed class Watches : IMeasurement
             await ChangeAllAsync(client, round);
             for (int number = 0; number < Count; number++)
             {
-                if (!await told.WaitAsync(Patience))
+                if (!await reported.WaitAsync(WaitLimit))
                     throw new TimeoutException($"Only {number} of {Count} watches were told.");
             }
             seconds.Add(Stopwatch.GetElapsedTime(start).TotalSeconds);
@@ -55,7 +55,7 @@ internal sealed class Watches : IMeasurement
         ];
     }
 
-    private static async Task FollowAsync(RaftKvClient client, int number, long from, SemaphoreSlim told, CancellationToken enough)
+    private static async Task FollowAsync(RaftKvClient client, int number, long from, SemaphoreSlim reported, CancellationToken enough)
     {
         int round = 0;
         try
@@ -64,7 +64,7 @@ internal sealed class Watches : IMeasurement
             {
                 if (batch.Events is not [{ Current.Value: var value }] || !value.Span.SequenceEqual(Value(round++).Span))
                     throw new InvalidOperationException($"Watch {number} missed a change, or was told one twice.");
-                told.Release();
+                reported.Release();
             }
         }
         catch (OperationCanceledException)

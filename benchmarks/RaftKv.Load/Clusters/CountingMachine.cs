@@ -13,7 +13,7 @@ internal sealed class CountingMachine : IStateMachine, IDisposable
 {
     private const int CommandsPerCheckpoint = 100_000;
 
-    private static readonly byte[] Answer = [1];
+    private static readonly byte[] Response = [1];
 
     private readonly IStorageFile _file;
     private long _count;
@@ -40,7 +40,7 @@ internal sealed class CountingMachine : IStateMachine, IDisposable
         for (int i = 0; i < commands.Length; i++)
         {
             if (results.IsAwaited(i))
-                results.Set(i, Answer);
+                results.Set(i, Response);
         }
         _count += commands.Length;
         Applied = commands[^1].Position;

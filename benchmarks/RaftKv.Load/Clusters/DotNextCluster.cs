@@ -43,9 +43,9 @@ internal sealed class DotNextCluster : IAsyncDisposable
     public async Task<RaftCluster> StartMemberAsync(
         RaftCluster.TcpConfiguration settings, IPEndPoint[] addresses, string directory, Action<byte[]>? apply)
     {
-        var founders = ((InMemoryClusterConfigurationStorage<EndPoint>)settings.ConfigurationStorage!).CreateInitialConfigurationBuilder();
-        founders.UnionWith(addresses);
-        founders.Build();
+        var initialMembers = ((InMemoryClusterConfigurationStorage<EndPoint>)settings.ConfigurationStorage!).CreateInitialConfigurationBuilder();
+        initialMembers.UnionWith(addresses);
+        initialMembers.Build();
         string folder = Path.Combine(directory, Path.GetRandomFileName());
         Machine machine = new(Directory.CreateDirectory(Path.Combine(folder, "snapshots")), apply);
         await machine.RestoreAsync(CancellationToken.None);

@@ -28,17 +28,17 @@ internal sealed class ReplicaProcess(Process process) : IDisposable
             ListenSocket = socket,
             SharedSecret = "the secret of the measured replicas",
         });
-        while (Console.ReadLine() is { } question)
-            Console.WriteLine((await AnswerAsync(store, question)).ToString(CultureInfo.InvariantCulture));
+        while (Console.ReadLine() is { } query)
+            Console.WriteLine((await RespondAsync(store, query)).ToString(CultureInfo.InvariantCulture));
         return true;
     }
 
     /// <summary>Asks for "ready", "votes", "leads", "healthy" (1 or 0), "threads", or to "write".</summary>
-    public async Task<int> AskAsync(string question)
+    public async Task<int> QueryAsync(string query)
     {
-        await process.StandardInput.WriteLineAsync(question);
-        string answer = await process.StandardOutput.ReadLineAsync() ?? throw new IOException("A replica has ended.");
-        return int.Parse(answer, CultureInfo.InvariantCulture);
+        await process.StandardInput.WriteLineAsync(query);
+        string response = await process.StandardOutput.ReadLineAsync() ?? throw new IOException("A replica has ended.");
+        return int.Parse(response, CultureInfo.InvariantCulture);
     }
 
     /// <summary>As <c>kill -9</c>.</summary>
@@ -48,11 +48,11 @@ internal sealed class ReplicaProcess(Process process) : IDisposable
         process.WaitForExit();
     }
 
-    private static async Task<int> AnswerAsync(KeyValueStore store, string question)
+    private static async Task<int> RespondAsync(KeyValueStore store, string query)
     {
         KeyValueStoreStatus status = store.Status;
         ClusterMember[] voters = [.. store.Members.List().Where(member => member.Kind == MemberKind.Voter)];
-        switch (question)
+        switch (query)
         {
             case "write":
                 for (int key = 0; key < 100; key++)

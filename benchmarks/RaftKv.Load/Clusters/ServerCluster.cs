@@ -9,7 +9,7 @@ namespace RaftKv.Load.Clusters;
 /// <summary>Members of raftkv or of etcd on loopback, each a process, started with the same flags.</summary>
 internal sealed class ServerCluster : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(3);
     private static readonly ByteString Lowest = ByteString.CopyFrom(0);
 
     private readonly Certificates? _certificates;
@@ -102,10 +102,10 @@ internal sealed class ServerCluster : IDisposable
         {
             try
             {
-                await connection.Kv.RangeAsync(new RangeRequest { Key = Lowest }, deadline: DateTime.UtcNow + Patience);
+                await connection.Kv.RangeAsync(new RangeRequest { Key = Lowest }, deadline: DateTime.UtcNow + WaitLimit);
                 return;
             }
-            catch (RpcException) when (Stopwatch.GetElapsedTime(start) < Patience)
+            catch (RpcException) when (Stopwatch.GetElapsedTime(start) < WaitLimit)
             {
                 member.ThrowIfEnded();
                 // A fiftieth of the time so far, which is then all that a start is measured too long by.

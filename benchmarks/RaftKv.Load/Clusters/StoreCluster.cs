@@ -25,13 +25,13 @@ internal sealed class StoreCluster : IAsyncDisposable
         StoreCluster cluster = new();
         try
         {
-            for (int place = 0; place < members; place++)
+            for (int location = 0; location < members; location++)
             {
                 cluster.Stores.Add(await KeyValueStore.OpenAsync(new KeyValueStoreOptions
                 {
-                    DataDirectory = Path.Combine(directory, $"member{place + 1}"),
-                    NodeId = new NodeId(place + 1),
-                    ListenSocket = sockets[place],
+                    DataDirectory = Path.Combine(directory, $"member{location + 1}"),
+                    NodeId = new NodeId(location + 1),
+                    ListenSocket = sockets[location],
                     Members = addresses,
                     AttestationInterval = attestationInterval ?? new KeyValueStoreOptions().AttestationInterval,
                     Backup = backup,

@@ -37,7 +37,7 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
 
     /// <summary>Waits until all members are ready, and returns the leader.</summary>
     public static async Task<StoreProcess> LeaderAsync(StoreProcess[] all) =>
-        all[(int)(await Task.WhenAll(all.Select(member => member.AskAsync("leader"))))[^1][0] - 1];
+        all[(int)(await Task.WhenAll(all.Select(member => member.QueryAsync("leader"))))[^1][0] - 1];
 
     /// <summary>If the arguments ask for such an application, runs it until its input ends.</summary>
     public static async Task<bool> RunAsChildAsync(string[] args)
@@ -51,25 +51,25 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
             : await KeyValueStore.OpenAsync(
                 new KeyValueStoreOptions { NodeId = id, Members = addresses, DataDirectory = directory, Listen = (IPEndPoint)addresses[id] });
         while (await Console.In.ReadLineAsync() is { } line && line.Split(' ') is [var verb, .. var numbers])
-            Console.WriteLine(JsonSerializer.Serialize(await AnswerAsync(store, verb, Array.ConvertAll(numbers, int.Parse))));
+            Console.WriteLine(JsonSerializer.Serialize(await RespondAsync(store, verb, Array.ConvertAll(numbers, int.Parse))));
         return true;
     }
 
     public void Start() => _process = ChildProcess.Start(Command, $"{id}", members, directory, $"{usesHttpPort}");
 
-    public Task FillAsync(int keys, int valueBytes) => AskAsync($"fill {keys} {valueBytes}");
+    public Task FillAsync(int keys, int valueBytes) => QueryAsync($"fill {keys} {valueBytes}");
 
     /// <summary>Puts random keys, each caller one at a time.</summary>
     public async Task<(double P50, double P99, double PerSecond)> PutAsync(int keys, int valueBytes, int callers, int seconds)
     {
-        double[] figures = await AskAsync($"put {keys} {valueBytes} {callers} {seconds}");
+        double[] figures = await QueryAsync($"put {keys} {valueBytes} {callers} {seconds}");
         return (figures[0], figures[1], figures[2]);
     }
 
     /// <summary>Kills another member, and starts it again. Returns the milliseconds from the kill until a put succeeded on this one.</summary>
     public async Task<double> KillAsync(StoreProcess victim)
     {
-        double millis = (await AskAsync($"kill {victim._process.Id}"))[0];
+        double millis = (await QueryAsync($"kill {victim._process.Id}"))[0];
         victim.Dispose();
         victim.Start();
         return millis;
@@ -94,7 +94,7 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
         return application.Services.GetRequiredService<KeyValueStore>();
     }
 
-    private static async Task<double[]> AnswerAsync(KeyValueStore store, string verb, int[] numbers)
+    private static async Task<double[]> RespondAsync(KeyValueStore store, string verb, int[] numbers)
     {
         switch (verb, numbers)
         {
@@ -125,10 +125,10 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
         }
     }
 
-    private async Task<double[]> AskAsync(string line)
+    private async Task<double[]> QueryAsync(string line)
     {
         await _process.StandardInput.WriteLineAsync(line);
-        string answer = await _process.StandardOutput.ReadLineAsync() ?? throw new IOException($"Member {id} has ended.");
-        return JsonSerializer.Deserialize<double[]>(answer)!;
+        string response = await _process.StandardOutput.ReadLineAsync() ?? throw new IOException($"Member {id} has ended.");
+        return JsonSerializer.Deserialize<double[]>(response)!;
     }
 }

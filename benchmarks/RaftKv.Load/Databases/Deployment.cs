@@ -11,7 +11,7 @@ internal sealed class Deployment(string system) : IDisposable
     public const string Redis = "Redis";
     public const int Processes = 3;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(5);
 
     private readonly List<Process> _processes = [];
 
@@ -35,14 +35,14 @@ internal sealed class Deployment(string system) : IDisposable
     public async Task<double[]> SendAsync(int number, string command)
     {
         await _processes[number].StandardInput.WriteLineAsync(command);
-        string? response = await _processes[number].StandardOutput.ReadLineAsync().WaitAsync(Patience);
+        string? response = await _processes[number].StandardOutput.ReadLineAsync().WaitAsync(WaitLimit);
         return JsonSerializer.Deserialize<double[]>(response ?? throw new IOException($"Application {number} of {system} has ended."))!;
     }
 
     /// <summary>Waits until the handlers have received a number of items, and returns the timestamp of the last delivery.</summary>
     public async Task<long> WaitForDeliveriesAsync(int count)
     {
-        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start) < Patience;)
+        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start) < WaitLimit;)
         {
             await Task.Delay(100);
             double[][] progress = await SendAsync("progress");
@@ -52,7 +52,7 @@ internal sealed class Deployment(string system) : IDisposable
             if (delivered == count)
                 return (long)progress.Max(static one => one[1]);
         }
-        throw new TimeoutException($"{system} has not delivered {count} items within {Patience}.");
+        throw new TimeoutException($"{system} has not delivered {count} items within {WaitLimit}.");
     }
 
     public void Dispose() => ChildProcess.Kill(_processes);

@@ -23,9 +23,9 @@ internal sealed class RaftKvBackend(KeyValueStore store) : IDataBackend
         IHost host = builder.Build();
         await host.StartAsync();
         KeyValueStore store = host.Services.GetRequiredService<KeyValueStore>();
-        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
         while (!store.Status.IsReady)
-            await Task.Delay(50, patience.Token);
+            await Task.Delay(50, timeout.Token);
         return new RaftKvBackend(store);
     }
 

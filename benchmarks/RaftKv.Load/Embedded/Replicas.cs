@@ -15,8 +15,8 @@ internal sealed class Replicas : IMeasurement
         List<ReplicaProcess> all = [.. Enumerable.Range(1, 3).Select(number => ReplicaProcess.Start(number, directory))];
         try
         {
-            foreach (ReplicaProcess founder in all)
-                await UntilAsync(founder, "ready", 1);
+            foreach (ReplicaProcess initialMember in all)
+                await UntilAsync(initialMember, "ready", 1);
             int ofThree = await ThreadsAsync(all, all);
             List<double> seconds = [];
             while (all.Count < options.ReplicaCount)
@@ -49,11 +49,11 @@ internal sealed class Replicas : IMeasurement
     // The most that one of some followers has, after all have written and read.
     private static async Task<int> ThreadsAsync(List<ReplicaProcess> all, List<ReplicaProcess> counted)
     {
-        await Task.WhenAll(all.Select(replica => replica.AskAsync("write")));
+        await Task.WhenAll(all.Select(replica => replica.QueryAsync("write")));
         if (!OperatingSystem.IsLinux())
             return 0;
         await Task.Delay(Rest);
-        return (await Task.WhenAll((await WhereAsync(counted, "leads", 0)).Select(replica => replica.AskAsync("threads")))).Max();
+        return (await Task.WhenAll((await WhereAsync(counted, "leads", 0)).Select(replica => replica.QueryAsync("threads")))).Max();
     }
 
     private static async Task<double> ReplaceAsync(List<ReplicaProcess> all, int leads)
@@ -67,16 +67,16 @@ internal sealed class Replicas : IMeasurement
         return Stopwatch.GetElapsedTime(start).TotalSeconds;
     }
 
-    private static async Task<List<ReplicaProcess>> WhereAsync(List<ReplicaProcess> replicas, string question, int answer)
+    private static async Task<List<ReplicaProcess>> WhereAsync(List<ReplicaProcess> replicas, string query, int response)
     {
-        int[] answers = await Task.WhenAll(replicas.Select(replica => replica.AskAsync(question)));
-        return [.. replicas.Where((_, at) => answers[at] == answer)];
+        int[] responses = await Task.WhenAll(replicas.Select(replica => replica.QueryAsync(query)));
+        return [.. replicas.Where((_, at) => responses[at] == response)];
     }
 
-    private static async Task UntilAsync(ReplicaProcess replica, string question, int answer, Func<Task<bool>>? also = null)
+    private static async Task UntilAsync(ReplicaProcess replica, string query, int response, Func<Task<bool>>? also = null)
     {
         using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(2));
-        while (await replica.AskAsync(question) != answer || (also is not null && !await also()))
+        while (await replica.QueryAsync(query) != response || (also is not null && !await also()))
             await Task.Delay(TimeSpan.FromMilliseconds(20), deadline.Token);
     }
 }

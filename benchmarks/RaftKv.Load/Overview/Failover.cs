@@ -16,7 +16,7 @@ internal sealed class Failover : IMeasurement
 
     // etcd drops a request that it has forwarded to the dead leader, so a single put would measure its request timeout.
     private static readonly TimeSpan AttemptInterval = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(30);
     private static readonly Target Tenth = Target.RatioAtMost(0.1) with { Peer = ServerProgram.EtcdName };
 
     public string Name => "failover";
@@ -87,8 +87,8 @@ internal sealed class Failover : IMeasurement
         TaskCompletionSource<double> written = new();
         while (!written.Task.IsCompleted)
         {
-            if (Stopwatch.GetElapsedTime(start) > Patience)
-                throw new TimeoutException($"No put succeeded within {Patience}.");
+            if (Stopwatch.GetElapsedTime(start) > WaitLimit)
+                throw new TimeoutException($"No put succeeded within {WaitLimit}.");
             _ = AttemptAsync();
             await Task.WhenAny(written.Task, Task.Delay(AttemptInterval));
         }

@@ -35,7 +35,7 @@ internal sealed record Figure(string What, string Measured, string Target = "", 
     public static Figure Against(string what, double measured, double peer, string unit, string target, bool? passes) =>
         new(what, measured, unit) { Peers = [("beside", peer)], Target = target, Passes = passes };
 
-    public static Figure Failure(string what, string why) => new(what, $"failed: {why}") { IsFailure = true };
+    public static Figure Failure(string what, string reason) => new(what, $"failed: {reason}") { IsFailure = true };
 
     public static string Text(double value, string unit = "")
     {

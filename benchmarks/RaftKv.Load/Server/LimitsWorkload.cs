@@ -19,7 +19,7 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
 
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Turn = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(15);
 
     // The generated stubs do not know the call. Its messages are dropped unread.
     private static readonly Method<RangeRequest, string> RangeStream = new(
@@ -43,11 +43,11 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
 
     public async Task FillAsync()
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitLimit);
         await Parallel.ForAsync(0, _keyCount, new ParallelOptions { MaxDegreeOfParallelism = Writers }, async (key, _) =>
         {
             while (!await PutAsync(key))
-                await Task.Delay(100, patience.Token);
+                await Task.Delay(100, timeout.Token);
         });
         Failures.Clear();
     }
@@ -80,12 +80,13 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
             await new Etcdserverpb.Watch.WatchClient(channel).Watch().RequestStream
                 .WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = KeySet.First, RangeEnd = KeySet.End } });
         }
-        CallInvoker asked = _members[round % _members.Length].Channel.CreateCallInvoker();
-        CallOptions patient = new(deadline: DateTime.UtcNow + Patience);
+        CallInvoker requested = _members[round % _members.Length].Channel.CreateCallInvoker();
+        CallOptions patient = new(deadline: DateTime.UtcNow + WaitLimit);
         await WriteAsync(Writers / 8, Task.WhenAll(
             Task.Delay(Turn),
-            DrainAsync(asked.AsyncServerStreamingCall(RangeStream, null, patient, new RangeRequest { Key = KeySet.First, RangeEnd = KeySet.End })),
-            DrainAsync(asked.AsyncServerStreamingCall(Snapshot, null, patient, new SnapshotRequest()))));
+            DrainAsync(
+                requested.AsyncServerStreamingCall(RangeStream, null, patient, new RangeRequest { Key = KeySet.First, RangeEnd = KeySet.End })),
+            DrainAsync(requested.AsyncServerStreamingCall(Snapshot, null, patient, new SnapshotRequest()))));
         Array.ForEach(stalled, static channel => channel.Dispose());
         await CompactAsync();
     }

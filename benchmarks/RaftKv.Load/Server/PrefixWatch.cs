@@ -7,7 +7,7 @@ namespace RaftKv.Load.Server;
 /// <summary>A watch on a connection of its own, which counts what it is told.</summary>
 internal sealed class PrefixWatch(ApiConnection connection) : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(2);
 
     private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _call = connection.Watch.Watch();
@@ -19,7 +19,7 @@ internal sealed class PrefixWatch(ApiConnection connection) : IDisposable
     public long Revision => Volatile.Read(ref _revision);
 
     /// <summary>Returns once the watch is created, or as many of it as there are copies.</summary>
-    public async Task StartAsync(WatchCreateRequest request, Action<Mvccpb.Event>? told = null, int copies = 1)
+    public async Task StartAsync(WatchCreateRequest request, Action<Mvccpb.Event>? reported = null, int copies = 1)
     {
         for (int copy = 0; copy < copies; copy++)
         {
@@ -27,7 +27,7 @@ internal sealed class PrefixWatch(ApiConnection connection) : IDisposable
             if (!await _call.ResponseStream.MoveNext() || _call.ResponseStream.Current is not { Created: true, Canceled: false })
                 throw new InvalidOperationException($"A watch was refused: {_call.ResponseStream.Current}");
         }
-        _following = FollowAsync(told);
+        _following = FollowAsync(reported);
     }
 
     /// <summary>Returns once it has been told so many events in all.</summary>
@@ -37,7 +37,7 @@ internal sealed class PrefixWatch(ApiConnection connection) : IDisposable
         {
             if (_following.IsCompleted)
                 await _following;
-            if (Stopwatch.GetElapsedTime(start) > Patience)
+            if (Stopwatch.GetElapsedTime(start) > WaitLimit)
                 throw new TimeoutException($"A watch was told {_events} of {events} changes.");
         }
     }
@@ -48,13 +48,13 @@ internal sealed class PrefixWatch(ApiConnection connection) : IDisposable
         connection.Dispose();
     }
 
-    private async Task FollowAsync(Action<Mvccpb.Event>? told)
+    private async Task FollowAsync(Action<Mvccpb.Event>? reported)
     {
         await foreach (WatchResponse response in _call.ResponseStream.ReadAllAsync())
         {
             foreach (Mvccpb.Event change in response.Events)
             {
-                told?.Invoke(change);
+                reported?.Invoke(change);
                 Volatile.Write(ref _revision, change.Kv.ModRevision);
                 Interlocked.Increment(ref _events);
             }

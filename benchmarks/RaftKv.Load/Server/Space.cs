@@ -44,7 +44,7 @@ internal sealed class Space : IMeasurement
                 Data data = new(LiveMegabytes * 1_000_000 / size, size, isJson);
                 Ratios[] ratios = await Task.WhenAll(
                     MeasureAsync(options.RaftKv, Path.Combine(directory, "raftkv"), data), MeasureAsync(etcd, Path.Combine(directory, "etcd"), data));
-                figures.AddRange(Judge(data, ratios[0], ratios[1]));
+                figures.AddRange(Evaluate(data, ratios[0], ratios[1]));
                 if (!isJson)
                     figures.Add(await TakeOverAsync(etcd, options.RaftKv, directory, data));
             }
@@ -52,7 +52,7 @@ internal sealed class Space : IMeasurement
         return figures;
     }
 
-    private static Figure[] Judge(Data data, Ratios own, Ratios etcd)
+    private static Figure[] Evaluate(Data data, Ratios own, Ratios etcd)
     {
         // Small values are not compressed.
         double limit = data.Size < LargeBytesMin ? 1.05 * etcd.Once : data.IsJson ? 0.7 * etcd.Once : Math.Min(1.05 * etcd.Once, 1.25);
@@ -78,10 +78,12 @@ internal sealed class Space : IMeasurement
         using ApiConnection connection = cluster.Connect();
         await PutAsync(connection, data, times: 1);
         StatusResponse loaded = await SettleAsync(connection);
+        // The status omits the space that a file has preallocated.
+        long fileBytes = new DirectoryInfo(cluster.DataDirectory(0)).EnumerateFiles("*db", SearchOption.AllDirectories).Max(file => file.Length);
         await PutAsync(connection, data, Overwrites);
         await connection.Kv.CompactAsync(new CompactionRequest { Revision = await connection.RevisionAsync(), Physical = true });
         StatusResponse compacted = await SettleAsync(connection);
-        return new(loaded.DbSizeInUse / data.LiveBytes, loaded.DbSize / data.LiveBytes, compacted.DbSizeInUse / data.LiveBytes);
+        return new(loaded.DbSizeInUse / data.LiveBytes, fileBytes / data.LiveBytes, compacted.DbSizeInUse / data.LiveBytes);
     }
 
     private static async Task<Figure> TakeOverAsync(ServerProgram etcd, ServerProgram raftKv, string directory, Data data)

@@ -65,8 +65,8 @@ internal sealed class SteadyWorkload : IDisposable
     private async Task CompactAsync()
     {
         // Watches need the revision before their next one, for its previous values.
-        if (_watches.Min(watch => watch.Revision) is > 0 and var told)
-            await _root.Kv.CompactAsync(new CompactionRequest { Revision = told });
+        if (_watches.Min(watch => watch.Revision) is > 0 and var reported)
+            await _root.Kv.CompactAsync(new CompactionRequest { Revision = reported });
     }
 
     private async Task ReadAsync()

@@ -27,11 +27,11 @@ internal sealed class WithinLimits : IMeasurement
         do
         {
             double peak = await load.PeakAsync();
-            Tell($"peak {peak:F0}/s");
+            Report($"peak {peak:F0}/s");
             rates.Add((peak, await load.BurstAsync(3 * peak)));
-            Tell($"burst {rates[^1].Burst:F0}/s");
+            Report($"burst {rates[^1].Burst:F0}/s");
             await load.MixAsync(rates.Count);
-            Tell("list, snapshot and stalled watchers");
+            Report("list, snapshot and stalled watchers");
         }
         while (clock.Elapsed.TotalMinutes < (options.Minutes ?? 20) && !cluster.Members.Any(member => member.HasEnded));
         foreach (ServerProcess member in cluster.Members)
@@ -48,7 +48,7 @@ internal sealed class WithinLimits : IMeasurement
             Figure.Against("puts in bursts of three times the peak; the peak", bursts, peaks, "/s", "at least 0.8 x", bursts >= 0.8 * peaks),
         ];
 
-        void Tell(string phase)
+        void Report(string phase)
         {
             string most = string.Join(' ', cluster.Members.Select(member => member.ResidentBytesMost / Mebibyte));
             Console.Error.WriteLine($"  {clock.Elapsed.TotalSeconds:F0} s: {phase}; MiB at most {most}; {string.Join(' ', load.Failures)}");

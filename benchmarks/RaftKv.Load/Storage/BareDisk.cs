@@ -33,8 +33,8 @@ internal sealed class BareDisk : IMeasurement
 
         void Write(int number)
         {
-            using IStorageDirectory place = OsDirectory.Open(Path.Combine(directory, $"file{number}"));
-            using IStorageFile file = place.Create("data");
+            using IStorageDirectory location = OsDirectory.Open(Path.Combine(directory, $"file{number}"));
+            using IStorageFile file = location.Create("data");
             file.Write(0, new byte[FileBytes]);
             file.Flush();
             byte[] payload = new byte[options.Size];

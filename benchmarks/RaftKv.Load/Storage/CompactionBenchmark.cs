@@ -62,10 +62,10 @@ internal sealed class CompactionBenchmark(string root, int revisions, List<Figur
         Pace(peer, workload, () => TidyUp(peer), LongestTime);
         double seconds = Stopwatch.GetElapsedTime(started).TotalSeconds;
         double p99 = Timing.Percentile(_latencies, 0.99);
-        Tell(p99, normal, normalWorst, seconds, before, peer);
+        Report(p99, normal, normalWorst, seconds, before, peer);
     }
 
-    private void Tell(double p99, double normal, double normalWorst, double seconds, double before, MvccPeer peer)
+    private void Report(double p99, double normal, double normalWorst, double seconds, double before, MvccPeer peer)
     {
         string count = revisions.ToString("N0", null);
         report.Add(new Figure($"writers' p99 while {count} revisions are compacted and the file shrinks ({Figure.Text(seconds)} s)", p99, "ms")
@@ -89,11 +89,11 @@ internal sealed class CompactionBenchmark(string root, int revisions, List<Figur
         string rest = Figure.Text(Stopwatch.GetElapsedTime(stopped).TotalSeconds);
         // Nothing changes the file any more, so it can be read from outside.
         double copy = SizeOfCopy(Path.Combine(root, "compaction"));
-        TellShare($"file afterwards, from {Figure.Text(before / 1e6)} MB to {Figure.Text(afterwards / 1e6)} MB", afterwards / copy);
-        TellShare($"file once nobody writes, {rest} s later", peer.FileBytes() / copy);
+        ReportShare($"file afterwards, from {Figure.Text(before / 1e6)} MB to {Figure.Text(afterwards / 1e6)} MB", afterwards / copy);
+        ReportShare($"file once nobody writes, {rest} s later", peer.FileBytes() / copy);
     }
 
-    private void TellShare(string what, double share)
+    private void ReportShare(string what, double share)
         => report.Add(new Figure(what, share, "x live data") { Target = "<= 1.3", Passes = share <= 1.3 });
 
     // The live data, as large as it is when written into a new file in order.

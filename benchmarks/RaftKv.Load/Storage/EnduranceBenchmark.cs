@@ -39,7 +39,7 @@ internal sealed class EnduranceBenchmark(string root, int keys, int minutes, Lis
             _longestBare = bare.Longest();
         }
         Directory.Delete(directory, recursive: true);
-        Tell();
+        Report();
     }
 
     private Minute RunMinute(MvccPeer peer)
@@ -73,12 +73,12 @@ internal sealed class EnduranceBenchmark(string root, int keys, int minutes, Lis
         peer.Store.Tidy(BatchPuts);
     }
 
-    private void Tell()
+    private void Report()
     {
         (Minute early, Minute last) = (_minutes[1], _minutes[^1]);
         string puts = $"{_minutes.Sum(minute => minute.Puts) / 1e6:F1} million puts over {keys:N0} keys in {minutes} minutes";
-        TellFlat($"file after {puts}", last.FileBytes / 1e6, early.FileBytes / 1e6, "MB");
-        TellFlat("memory of the process", last.ProcessBytes / 1e6, early.ProcessBytes / 1e6, "MB");
+        ReportFlat($"file after {puts}", last.FileBytes / 1e6, early.FileBytes / 1e6, "MB");
+        ReportFlat("memory of the process", last.ProcessBytes / 1e6, early.ProcessBytes / 1e6, "MB");
         report.Add(new Figure("p99 of what the store keeps the next batch waiting, in the last minute", last.P99, "ms")
         {
             Peers = [("second minute", early.P99)],
@@ -92,7 +92,7 @@ internal sealed class EnduranceBenchmark(string root, int keys, int minutes, Lis
         });
     }
 
-    private void TellFlat(string what, double last, double early, string unit) => report.Add(new Figure(what, last, unit)
+    private void ReportFlat(string what, double last, double early, string unit) => report.Add(new Figure(what, last, unit)
     {
         Peers = [("second minute", early)],
         Target = "<= 1.1 x second minute",

@@ -14,9 +14,9 @@ internal sealed class StoreBenchmark(string root, int count, IReadOnlyList<PeerK
     {
         foreach (PeerKind kind in kinds)
             Run(kind, new Workload(count, scattered: false), _ => { });
-        Tell("load, ascending", PeerKind.Tree, "keys/s", ">= 800,000", load => load >= 800_000);
-        TellAtLeast("load, ascending", PeerKind.Mvcc, "keys/s", 0.5, PeerKind.Tree);
-        TellFile("ascending");
+        Report("load, ascending", PeerKind.Tree, "keys/s", ">= 800,000", load => load >= 800_000);
+        ReportAtLeast("load, ascending", PeerKind.Mvcc, "keys/s", 0.5, PeerKind.Tree);
+        ReportFile("ascending");
     }
 
     /// <summary>Random keys: the load, the file, puts over what is there, and reads.</summary>
@@ -25,32 +25,32 @@ internal sealed class StoreBenchmark(string root, int count, IReadOnlyList<PeerK
         var workload = new Workload(count, scattered: true);
         foreach (PeerKind kind in kinds)
             Run(kind, workload, peer => ReadAndPut(kind, peer, workload));
-        Tell("load, random", PeerKind.Tree, "keys/s", ">= 250,000", load => load >= 250_000);
-        TellAtLeast("load, random", PeerKind.Mvcc, "keys/s", 0.5, PeerKind.Tree);
-        Tell("puts over existing keys, random", PeerKind.Mvcc, "keys/s", ">= half of its load",
+        Report("load, random", PeerKind.Tree, "keys/s", ">= 250,000", load => load >= 250_000);
+        ReportAtLeast("load, random", PeerKind.Mvcc, "keys/s", 0.5, PeerKind.Tree);
+        Report("puts over existing keys, random", PeerKind.Mvcc, "keys/s", ">= half of its load",
             rate => rate >= 0.5 * Measured("load, random", PeerKind.Mvcc));
-        TellFile("random");
-        TellReads();
+        ReportFile("random");
+        ReportReads();
     }
 
-    private void TellFile(string order)
+    private void ReportFile(string order)
     {
-        Tell($"file after the load, {order}", PeerKind.Tree, "x raw bytes", "<= 1.3", ratio => ratio <= 1.3);
-        Tell($"file after the load, {order}", PeerKind.Mvcc, "x raw bytes", "", null);
+        Report($"file after the load, {order}", PeerKind.Tree, "x raw bytes", "<= 1.3", ratio => ratio <= 1.3);
+        Report($"file after the load, {order}", PeerKind.Mvcc, "x raw bytes", "", null);
     }
 
-    private void TellReads()
+    private void ReportReads()
     {
         foreach (string store in new[] { PeerKind.Tree, PeerKind.Mvcc })
         {
             foreach (string what in new[] { "point reads, 1 thread", "point reads, 2 threads" })
-                TellAtLeast(what, store, "/s", 1, PeerKind.LmdbName);
-            Tell("bytes allocated per point read", store, "", "0", bytes => bytes < 0.01);
+                ReportAtLeast(what, store, "/s", 1, PeerKind.LmdbName);
+            Report("bytes allocated per point read", store, "", "0", bytes => bytes < 0.01);
         }
-        TellAtLeast("ranges of 100", PeerKind.Tree, "/s", 1, PeerKind.LmdbName);
-        TellAtLeast("ranges of 100", PeerKind.Mvcc, "/s", 1, PeerKind.LmdbName);
-        Tell("full scan", PeerKind.Tree, "GB/s", ">= 2", rate => rate >= 2);
-        Tell("full scan", PeerKind.Mvcc, "GB/s", "", null);
+        ReportAtLeast("ranges of 100", PeerKind.Tree, "/s", 1, PeerKind.LmdbName);
+        ReportAtLeast("ranges of 100", PeerKind.Mvcc, "/s", 1, PeerKind.LmdbName);
+        Report("full scan", PeerKind.Tree, "GB/s", ">= 2", rate => rate >= 2);
+        Report("full scan", PeerKind.Mvcc, "GB/s", "", null);
     }
 
     private void Run(PeerKind kind, Workload workload, Action<IPeer> then)
@@ -100,12 +100,12 @@ internal sealed class StoreBenchmark(string root, int count, IReadOnlyList<PeerK
 
     private double Measured(string what, string store) => _figures[(what, store)];
 
-    private void TellAtLeast(string what, string store, string unit, double ratioMin, string peer)
+    private void ReportAtLeast(string what, string store, string unit, double ratioMin, string peer)
     {
         Func<double, bool>? meets = null;
         if (_figures.TryGetValue((what, peer), out double beside))
             meets = figure => figure >= ratioMin * beside;
-        Tell(what, store, unit, ratioMin == 1 ? $">= {peer}" : $">= {Figure.Text(ratioMin)} x {peer}", meets);
+        Report(what, store, unit, ratioMin == 1 ? $">= {peer}" : $">= {Figure.Text(ratioMin)} x {peer}", meets);
     }
 
     private void Put(string what, PeerKind kind, double figure)
@@ -114,7 +114,7 @@ internal sealed class StoreBenchmark(string root, int count, IReadOnlyList<PeerK
         Console.Error.WriteLine($"    {kind.Name}: {what}: {Figure.Text(figure)}");
     }
 
-    private void Tell(string what, string store, string unit, string target, Func<double, bool>? meets)
+    private void Report(string what, string store, string unit, string target, Func<double, bool>? meets)
     {
         if (!_figures.TryGetValue((what, store), out double measured))
             return;

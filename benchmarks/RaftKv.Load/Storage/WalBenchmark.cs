@@ -36,7 +36,7 @@ internal sealed class WalBenchmark(string root, List<Figure> report)
             log.Add(Produce(producers: 1, appendsEach: 3000));
         }
 
-        Tell("appends of 256 bytes, one producer", Timing.Median(log), "/s", ("bare loop", Timing.Median(raw)), 0.9);
+        Report("appends of 256 bytes, one producer", Timing.Median(log), "/s", ("bare loop", Timing.Median(raw)), 0.9);
         return Timing.Median(log);
     }
 
@@ -45,7 +45,7 @@ internal sealed class WalBenchmark(string root, List<Figure> report)
         List<double> rates = [];
         for (int round = 0; round < Rounds; round++)
             rates.Add(Produce(producers: 64, appendsEach: 1000));
-        Tell("appends of 256 bytes, 64 producers", Timing.Median(rates), "/s", ("one producer", one), 15);
+        Report("appends of 256 bytes, 64 producers", Timing.Median(rates), "/s", ("one producer", one), 15);
     }
 
     /// <summary>With a second producer one batch is prepared while the other is flushed, as in a server.</summary>
@@ -62,8 +62,8 @@ internal sealed class WalBenchmark(string root, List<Figure> report)
         }
 
         (string, double) bare = ("bare loop", Timing.Median(raw));
-        Tell("batches of 1 MiB, 16 entries each, one producer", Timing.Median(one), "MB/s", bare, null);
-        Tell("batches of 1 MiB, 16 entries each, two producers", Timing.Median(two), "MB/s", bare, 0.8);
+        Report("batches of 1 MiB, 16 entries each, one producer", Timing.Median(one), "MB/s", bare, null);
+        Report("batches of 1 MiB, 16 entries each, two producers", Timing.Median(two), "MB/s", bare, 0.8);
     }
 
     private void ReadBack()
@@ -188,7 +188,7 @@ internal sealed class WalBenchmark(string root, List<Figure> report)
         return bytes;
     }
 
-    private void Tell(string what, double measured, string unit, (string Name, double Figure) beside, double? ratioMin) =>
+    private void Report(string what, double measured, string unit, (string Name, double Figure) beside, double? ratioMin) =>
         report.Add(new Figure(what, measured, unit)
         {
             Peers = [beside],

@@ -19,15 +19,15 @@ internal static class ControlEndpoints
 
     public static void Map(WebApplication app, KeyValueStore store, Action stop)
     {
-        app.MapPut("/keys/{key}", context => AnswerAsync(context, () => PutAsync(context, store)));
-        app.MapGet("/keys", context => AnswerAsync(context, () => RangeAsync(context, store)));
-        app.MapGet("/watch", context => AnswerAsync(context, () => WatchAsync(context, store)));
-        app.MapGet("/status", context => AnswerAsync(context, () => ReplyAsync(context, Status(store))));
-        app.MapGet("/members", context => AnswerAsync(context, () => ReplyAsync(context, Members(store))));
-        app.MapPost("/members", context => AnswerAsync(context, () => ChangeAsync(context, store)));
-        app.MapPost("/stop", context => AnswerAsync(context, () => StopAsync(context, store, stop)));
-        app.MapGet("/backup", context => AnswerAsync(context, () => BackupAsync(context, store)));
-        app.MapGet("/hash", context => AnswerAsync(context, () => ReplyAsync(context, Hash(context, store))));
+        app.MapPut("/keys/{key}", context => RespondAsync(context, () => PutAsync(context, store)));
+        app.MapGet("/keys", context => RespondAsync(context, () => RangeAsync(context, store)));
+        app.MapGet("/watch", context => RespondAsync(context, () => WatchAsync(context, store)));
+        app.MapGet("/status", context => RespondAsync(context, () => ReplyAsync(context, Status(store))));
+        app.MapGet("/members", context => RespondAsync(context, () => ReplyAsync(context, Members(store))));
+        app.MapPost("/members", context => RespondAsync(context, () => ChangeAsync(context, store)));
+        app.MapPost("/stop", context => RespondAsync(context, () => StopAsync(context, store, stop)));
+        app.MapGet("/backup", context => RespondAsync(context, () => BackupAsync(context, store)));
+        app.MapGet("/hash", context => RespondAsync(context, () => ReplyAsync(context, Hash(context, store))));
     }
 
     private static async Task PutAsync(HttpContext context, KeyValueStore store)
@@ -86,9 +86,9 @@ internal static class ControlEndpoints
 
     private static async Task ChangeAsync(HttpContext context, KeyValueStore store)
     {
-        MemberRequest? asked = await JsonSerializer.DeserializeAsync<MemberRequest>(
+        MemberRequest? requested = await JsonSerializer.DeserializeAsync<MemberRequest>(
             context.Request.Body, JsonSerializerOptions.Web, context.RequestAborted);
-        if (asked?.ToOrder() is not { } order)
+        if (requested?.ToOrder() is not { } order)
         {
             await RefuseAsync(context, StatusCodes.Status400BadRequest,
                 new ErrorReply(nameof(WriteOutcome.NotApplied), nameof(RaftKvError.InvalidTarget), "This is not a valid membership change."));
@@ -118,7 +118,7 @@ internal static class ControlEndpoints
         return new HashReply(revision, store.Hash(revision).ToString("x8", CultureInfo.InvariantCulture));
     }
 
-    private static async Task AnswerAsync(HttpContext context, Func<Task> handler)
+    private static async Task RespondAsync(HttpContext context, Func<Task> handler)
     {
         try
         {

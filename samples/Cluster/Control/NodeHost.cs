@@ -64,8 +64,8 @@ internal static class NodeHost
         }
         finally
         {
-            using CancellationTokenSource patience = new(TimeSpan.FromSeconds(1));
-            await app.StopAsync(patience.Token);
+            using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(1));
+            await app.StopAsync(timeout.Token);
         }
     }
 

@@ -48,7 +48,7 @@ internal sealed class LoopJob
 
     private async Task<bool> RunAsync(CancellationToken cancellationToken)
     {
-        Say($"{_rounds} rounds on {_options.Nodes} nodes with {_options.Writers} writers, seed {_options.Seed}");
+        Report($"{_rounds} rounds on {_options.Nodes} nodes with {_options.Writers} writers, seed {_options.Seed}");
         await _cluster.StartAsync(cancellationToken);
         await _cluster.LeaderAsync(cancellationToken);
         using CancellationTokenSource working = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -63,7 +63,7 @@ internal sealed class LoopJob
         RangeReply last = await SettleAsync(cancellationToken);
         await working.CancelAsync();
         await Task.WhenAll([watch, .. writers]).ContinueWith(_ => { }, TaskScheduler.Default);
-        return await JudgeAsync(last.Revision, cancellationToken);
+        return await EvaluateAsync(last.Revision, cancellationToken);
     }
 
     private async Task RunRoundAsync(int number, LoopRound round, CancellationToken cancellationToken)
@@ -89,7 +89,7 @@ internal sealed class LoopJob
             foreach (Member member in _cluster.Members)
                 await ProcessCluster.CaughtUpAsync(member, target, deadline.Token);
             string role = round.Killed.Union(round.Paused).Any(member => member.Id == leader) ? "with the leader" : "without the leader";
-            Say(string.Create(CultureInfo.InvariantCulture,
+            Report(string.Create(CultureInfo.InvariantCulture,
                 $"round {number}: {round.Name} ({role}); {during} acknowledged in {lasted.TotalMilliseconds:N0} ms, back after "
                 + $"{_time.GetElapsedTime(back).TotalMilliseconds:N0} ms; {_ledger.Acknowledged:N0} acknowledged in all, "
                 + $"{_ledger.UnknownCount - unknown} left unknown"));
@@ -121,7 +121,7 @@ internal sealed class LoopJob
         return fresh;
     }
 
-    private async Task<bool> JudgeAsync(long revision, CancellationToken cancellationToken)
+    private async Task<bool> EvaluateAsync(long revision, CancellationToken cancellationToken)
     {
         List<string> faults = [];
         ReadBack readBack = new(_workload, _ledger);
@@ -132,13 +132,13 @@ internal sealed class LoopJob
         if (hashes.Select(reply => reply.Hash).Distinct().Count() > 1)
             faults.Add($"The members' data differs up to revision {revision}.");
         foreach (string fault in faults)
-            Say($"FAILED: {fault}");
+            Report($"FAILED: {fault}");
         string verdict = faults.Count == 0 ? "0 lost, 0 doubled, the members are equal" : $"{faults.Count} faults";
-        Say(string.Create(CultureInfo.InvariantCulture,
+        Report(string.Create(CultureInfo.InvariantCulture,
             $"{_rounds} rounds, seed {_options.Seed}: {_ledger.Acknowledged:N0} acknowledged, {_ledger.UnknownCount:N0} unknown, "
             + $"{_watcher.LastRevision - 1:N0} revisions watched, {verdict}"));
         return faults.Count == 0;
     }
 
-    private static void Say(string line) => Console.WriteLine(line);
+    private static void Report(string line) => Console.WriteLine(line);
 }

@@ -20,7 +20,7 @@ internal sealed class ReadBack(Workload workload, Ledger ledger)
         do
         {
             page = await client.RangeAsync(from, PageKeys, serializable: false, cancellationToken);
-            faults.AddRange(page.Items.Select(pair => Judge(pair, found)).OfType<string>());
+            faults.AddRange(page.Items.Select(pair => Evaluate(pair, found)).OfType<string>());
             from = page.Items.Count > 0 ? page.Items[^1].Key + "\0" : from;
         }
         while (page.More && page.Items.Count > 0);
@@ -32,7 +32,7 @@ internal sealed class ReadBack(Workload workload, Ledger ledger)
         return faults.Count <= FaultsMax ? faults : [.. faults.Take(FaultsMax), $"... and {faults.Count - FaultsMax} more."];
     }
 
-    private string? Judge(PairReply pair, bool[] found)
+    private string? Evaluate(PairReply pair, bool[] found)
     {
         int number = workload.Number(pair.Key);
         if (number < 0)

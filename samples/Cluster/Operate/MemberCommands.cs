@@ -52,9 +52,9 @@ internal static class MemberCommands
             command.Options.Add(replaced);
         command.SetAction((parsed, cancellationToken) => Online.RunAsync(parsed.GetValue(at)!, async client =>
         {
-            string? place = hasAddress ? $"{parsed.GetValue(address)}" : null;
-            MemberRequest asked = new(change, parsed.GetValue(id), place, replaces ? parsed.GetValue(replaced) : null);
-            await client.ChangeAsync(asked, cancellationToken);
+            string? location = hasAddress ? $"{parsed.GetValue(address)}" : null;
+            MemberRequest requested = new(change, parsed.GetValue(id), location, replaces ? parsed.GetValue(replaced) : null);
+            await client.ChangeAsync(requested, cancellationToken);
             Console.WriteLine("Done.");
         }));
         return command;

@@ -17,12 +17,12 @@ internal static class Online
         return at;
     }
 
-    public static async Task<int> RunAsync(IPEndPoint at, Func<ControlClient, Task> ask)
+    public static async Task<int> RunAsync(IPEndPoint at, Func<ControlClient, Task> query)
     {
         try
         {
             using ControlClient client = new(new Uri($"http://{at}"));
-            await ask(client);
+            await query(client);
             return ExitCodes.Success;
         }
         catch (Exception refusal) when (refusal is ControlException or HttpRequestException or IOException or SocketException

@@ -23,11 +23,11 @@ internal static class WaitCommand
         return command;
     }
 
-    private static async Task<int> RunAsync(IPEndPoint[] at, int voters, TimeSpan patience, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(IPEndPoint[] at, int voters, TimeSpan timeout, CancellationToken cancellationToken)
     {
         ControlClient[] clients = [.. at.Select(address => new ControlClient(new Uri($"http://{address}")))];
         using CancellationTokenSource deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        deadline.CancelAfter(patience);
+        deadline.CancelAfter(timeout);
         string missing = "";
         try
         {
@@ -60,9 +60,9 @@ internal static class WaitCommand
             if (all.Any(status => status.Leader is null || status.Leader != all[0].Leader || status.Term != all[0].Term))
                 return "the members do not follow one leader.";
             MemberReply[][] lists = await Task.WhenAll(clients.Select(client => client.MembersAsync(cancellationToken)));
-            string[] told = [.. lists.Select(Voters)];
-            if (told.Distinct().Count() > 1 || lists[0].Count(IsVoter) != voters || lists[0].Length != voters)
-                return $"the voters are {told[0]}, and {lists[0].Length} are members.";
+            string[] reported = [.. lists.Select(Voters)];
+            if (reported.Distinct().Count() > 1 || lists[0].Count(IsVoter) != voters || lists[0].Length != voters)
+                return $"the voters are {reported[0]}, and {lists[0].Length} are members.";
             // A member that has just started may have applied only part of its log. A linearizable read waits for all acknowledged writes.
             await Task.WhenAll(clients.Select(client => client.RangeAsync("", 1, serializable: false, cancellationToken)));
             all = await Task.WhenAll(clients.Select(client => client.StatusAsync(cancellationToken)));
@@ -72,7 +72,7 @@ internal static class WaitCommand
             HashReply[] hashes = await Task.WhenAll(clients.Select(client => client.HashAsync(revision, cancellationToken)));
             if (hashes.Select(hash => hash.Hash).Distinct().Count() > 1)
                 return "the members' data differs.";
-            Console.WriteLine($"Node {all[0].Leader} leads; the voters are {told[0]}; all hold the same up to revision {revision}.");
+            Console.WriteLine($"Node {all[0].Leader} leads; the voters are {reported[0]}; all hold the same up to revision {revision}.");
             return "";
         }
         catch (Exception silent) when (silent is HttpRequestException or IOException or ControlException)

@@ -17,7 +17,7 @@ internal sealed class ClusterOptions
 {
     private readonly IDictionary _variables;
     private readonly ServerOptions _server;
-    private readonly Option<string> _format = ToolOutput.Format();
+    private readonly Option<string> _format = ToolOutput.FormatOption();
 
     private readonly Option<string?> _peers = new("--peers")
     {
@@ -38,20 +38,20 @@ internal sealed class ClusterOptions
     }
 
     /// <summary>A command's action on a cluster. It receives the command line and the output format, and returns the exit code.</summary>
-    public delegate Task<int> Judge(IOperatedCluster cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
+    public delegate Task<int> ActionWithExitCode(IOperatedCluster cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
 
     /// <summary>A command's action that succeeds unless it throws.</summary>
-    public delegate Task Act(IOperatedCluster cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
+    public delegate Task ClusterAction(IOperatedCluster cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
 
     /// <summary>Adds these options, the output format option and an action to a command.</summary>
-    public Command Bind(Command command, Act act) => BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
+    public Command Bind(Command command, ClusterAction action) => BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
     {
-        await act(cluster, parsed, format, cancellationToken).ConfigureAwait(false);
+        await action(cluster, parsed, format, cancellationToken).ConfigureAwait(false);
         return 0;
     });
 
     /// <inheritdoc cref="Bind"/>
-    public Command BindWithExitCode(Command command, Judge judge)
+    public Command BindWithExitCode(Command command, ActionWithExitCode action)
     {
         foreach (Option option in (Option[])[_format, _peers, _clusterId, _secretFile, _secret])
             command.Options.Add(option);
@@ -59,25 +59,25 @@ internal sealed class ClusterOptions
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using IOperatedCluster cluster = Connect(parsed);
-            return await judge(cluster, parsed, parsed.GetValue(_format)!, cancellationToken).ConfigureAwait(false);
+            return await action(cluster, parsed, parsed.GetValue(_format)!, cancellationToken).ConfigureAwait(false);
         });
         return command;
     }
 
     private IOperatedCluster Connect(ParseResult parsed)
     {
-        if (_server.AreNamed(parsed) && parsed.GetValue(_peers) is not null)
+        if (_server.HasEndpoints(parsed) && parsed.GetValue(_peers) is not null)
             throw new IOException("Give --peers for an application or --endpoints for servers, not both.");
-        if (_server.AreNamed(parsed) || Read(parsed, _peers) is not { } peers)
+        if (_server.HasEndpoints(parsed) || Read(parsed, _peers) is not { } peers)
             return new ServerCluster(_server.Urls(parsed), _server.Credentials(parsed));
-        string[] named = peers.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-        EndPoint[] addresses = [.. named.Select(Address)];
+        string[] peerList = peers.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+        EndPoint[] addresses = [.. peerList.Select(ParseAddress)];
         string clusterId = Read(parsed, _clusterId) ?? Variable("RaftKv__ClusterId") ?? new KeyValueStoreOptions().ClusterId;
         OperatorAccess access = new()
         {
             ClusterId = clusterId,
             // All members of a cluster use the same transport, so one URL selects HTTP for all.
-            Connections = named.Any(peer => UrlOf(peer) is not null) ? new HttpPorts(clusterId) : null,
+            Connections = peerList.Any(peer => UrlOf(peer) is not null) ? new HttpPortConnectionProvider(clusterId) : null,
             SharedSecret = Secret(parsed),
             Certificates = Certificates(_server.Credentials(parsed)),
         };
@@ -92,10 +92,10 @@ internal sealed class ClusterOptions
 
     // The command line takes precedence over all environment variables. RaftKv__SharedSecret is the application's own setting: reading it last lets
     // the tool work in a shell in the application's container.
-    private string? Secret(ParseResult parsed) => parsed.GetValue(_secret) ?? SecretIn(parsed.GetValue(_secretFile))
-        ?? VariableOf(_secret) ?? SecretIn(VariableOf(_secretFile)) ?? Variable("RaftKv__SharedSecret");
+    private string? Secret(ParseResult parsed) => parsed.GetValue(_secret) ?? ReadSecretFile(parsed.GetValue(_secretFile))
+        ?? VariableOf(_secret) ?? ReadSecretFile(VariableOf(_secretFile)) ?? Variable("RaftKv__SharedSecret");
 
-    private static string? SecretIn(string? file) => file is null ? null
+    private static string? ReadSecretFile(string? file) => file is null ? null
         : File.ReadAllText(SecretFile.Require("--secret-file", file)) is var secret && secret.TrimEnd('\r', '\n').Length > 0 ? secret
         : throw new IOException($"{file} is empty, but must contain the members' SharedSecret.");
 
@@ -103,17 +103,20 @@ internal sealed class ClusterOptions
     {
         { CertificateFile: null, TrustedRootsFile: null } => null,
         // Accept a certificate that names no cluster, because the members decide whether it must. One that names another cluster is still rejected.
-        { CertificateFile: { } own, TrustedRootsFile: { } roots } => new(own, files.KeyFile ?? own, roots) { AcceptsUnnamed = true },
+        { CertificateFile: { } certificate, TrustedRootsFile: { } roots } => new(certificate, files.KeyFile ?? certificate, roots)
+        {
+            AcceptsUnnamed = true,
+        },
         _ => throw new IOException("--cert and --cacert must be given together, because the members and the tool verify each other's certificates."),
     };
 
     // Accepts the syntax of both application settings, Peers and Members.
-    private static EndPoint Address(string peer)
+    private static EndPoint ParseAddress(string peer)
     {
-        string place = UrlOf(peer) is { } url
+        string hostAndPort = UrlOf(peer) is { } url
             ? FormattableString.Invariant($"{url.Host}:{url.Port}")
             : peer[(peer.IndexOf('=', StringComparison.Ordinal) + 1)..].Trim();
-        return AddressText.Parse(place)
+        return AddressText.Parse(hostAndPort)
             ?? throw new IOException(
                 $"'{peer[(peer.LastIndexOf('@') + 1)..]}' in --peers is not a valid member address; write host:port. For servers, use --endpoints.");
     }

@@ -11,16 +11,18 @@ namespace RaftKv.Cli.Clusters;
 internal interface IOperatedCluster : IAsyncDisposable
 {
     /// <summary>Gets the status of the given members, and then of the other members that they know. Unreachable members are included.</summary>
-    Task<IReadOnlyList<MemberView>> SurveyAsync(CancellationToken cancellationToken);
+    Task<IReadOnlyList<MemberStatusRow>> GetStatusesAsync(CancellationToken cancellationToken);
 
-    /// <summary>Like <see cref="SurveyAsync"/>, for a view that refreshes periodically. For servers, it queries only the given endpoints.</summary>
-    Task<IReadOnlyList<MemberView>> PollAsync(CancellationToken cancellationToken) => SurveyAsync(cancellationToken);
+    /// <summary>
+    /// Like <see cref="GetStatusesAsync"/>, for a view that refreshes periodically. For servers, it queries only the given endpoints.
+    /// </summary>
+    Task<IReadOnlyList<MemberStatusRow>> PollAsync(CancellationToken cancellationToken) => GetStatusesAsync(cancellationToken);
 
     /// <summary>Lists the members from one member's local state. This works without a leader.</summary>
     Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken);
 
     /// <summary>Asks a reachable member to collect diagnostic facts about all members, as JSON.</summary>
-    Task<string> GetFactsAsync(MemberView member, bool withHashes, CancellationToken cancellationToken);
+    Task<string> GetFactsAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken);
 
     /// <summary>Changes the members.</summary>
     /// <param name="order">The change. Its IDs are <see cref="ListedMember.Id"/> values, or 0 for a new member without a given ID.</param>
@@ -31,7 +33,7 @@ internal interface IOperatedCluster : IAsyncDisposable
     Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken);
 
     /// <summary>Reads a range of any size at one revision, in key order.</summary>
-    Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken);
+    Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken);
 
     Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken);
 

@@ -4,7 +4,7 @@ namespace RaftKv.Cli.Clusters;
 internal static class MemberFailures
 {
     /// <summary>Prefers a refusal to a timeout, because a refusal is more informative and usually the same for all members.</summary>
-    public static RaftKvException Reason(IEnumerable<RaftKvException> failures)
+    public static RaftKvException Combine(IEnumerable<RaftKvException> failures)
     {
         RaftKvException[] all = [.. failures];
         return Array.Find(all, IsRefusal)

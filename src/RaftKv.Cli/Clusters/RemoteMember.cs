@@ -18,10 +18,10 @@ namespace RaftKv.Cli.Clusters;
 /// <param name="access">The credentials to present.</param>
 internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
 {
-    private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(5);
 
     // Longer than the members' own request timeout.
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromMinutes(2);
 
     /// <summary>The member's peer address.</summary>
     public EndPoint Address => address;
@@ -51,41 +51,42 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
     /// <summary>Stores a value under a key.</summary>
     public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        OperatorResponse done = await WriteAsync(new(OperatorRequest.Put) { Key = key, Value = value }, cancellationToken).ConfigureAwait(false);
-        return new PutResult { Revision = done.Revision };
+        OperatorResponse response = await WriteAsync(new(OperatorRequest.Put) { Key = key, Value = value }, cancellationToken).ConfigureAwait(false);
+        return new PutResult { Revision = response.Revision };
     }
 
     /// <summary>Deletes every key of a range, at one revision.</summary>
     public async Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken)
     {
-        OperatorResponse done = await WriteAsync(OperatorRequest.About(OperatorRequest.Delete, range), cancellationToken).ConfigureAwait(false);
-        return new DeleteResult { Revision = done.Revision, Deleted = done.Count };
+        OperatorResponse response = await WriteAsync(
+            OperatorRequest.ForRange(OperatorRequest.Delete, range), cancellationToken).ConfigureAwait(false);
+        return new DeleteResult { Revision = response.Revision, Deleted = response.Count };
     }
 
     /// <summary>Counts the keys of a range.</summary>
     public async Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) =>
-        (await ReadAsync(OperatorRequest.About(OperatorRequest.Count, range), cancellationToken).ConfigureAwait(false)).Count;
+        (await ReadAsync(OperatorRequest.ForRange(OperatorRequest.Count, range), cancellationToken).ConfigureAwait(false)).Count;
 
     /// <summary>Reads a range of any size at one revision, in key order.</summary>
     /// <param name="range">The keys.</param>
     /// <param name="options">Only <c>Revision</c>, <c>Limit</c>, <c>Serializable</c> and <c>KeysOnly</c> are used.</param>
-    /// <param name="take">Receives each pair. If it blocks for a minute, the member aborts the read.</param>
+    /// <param name="onPair">Receives each pair. If it blocks for a minute, the member aborts the read.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    public Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken)
+    public Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken)
     {
-        OperatorRequest request = OperatorRequest.About(OperatorRequest.Read, range) with
+        OperatorRequest request = OperatorRequest.ForRange(OperatorRequest.Read, range) with
         {
             Revision = options.Revision,
             Limit = options.Limit,
             KeysOnly = options.KeysOnly,
             Serializable = options.Serializable,
         };
-        void TakePage(OperatorResponse page)
+        void OnPage(OperatorResponse page)
         {
             foreach (OperatorPair pair in page.Pairs!)
-                take(pair.ToKeyValue());
+                onPair(pair.ToKeyValue());
         }
-        return RunAsync(request, WriteOutcome.NotApplied, TakePage, takePiece: null, cancellationToken);
+        return RunAsync(request, WriteOutcome.NotApplied, OnPage, onChunk: null, cancellationToken);
     }
 
     /// <summary>Discards the history before a revision, on all members.</summary>
@@ -112,23 +113,23 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
     public async Task<BackupResult> BackupAsync(
         Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken)
     {
-        (long done, long total) = (0, 0);
-        void TakePiece(ReadOnlyMemory<byte> piece)
+        (long bytesWritten, long total) = (0, 0);
+        void OnChunk(ReadOnlyMemory<byte> chunk)
         {
-            destination.Write(piece.Span);
-            done += piece.Length;
-            progress(done, Math.Max(total, done + 1));
+            destination.Write(chunk.Span);
+            bytesWritten += chunk.Length;
+            progress(bytesWritten, Math.Max(total, bytesWritten + 1));
         }
         OperatorRequest request = new(OperatorRequest.Backup) { Serializable = serializable };
         OperatorResponse end =
-            await RunAsync(request, WriteOutcome.NotApplied, head => total = head.Count, TakePiece, cancellationToken).ConfigureAwait(false);
-        progress(done, done);
-        return new BackupResult { Revision = end.Revision, Bytes = done };
+            await RunAsync(request, WriteOutcome.NotApplied, head => total = head.Count, OnChunk, cancellationToken).ConfigureAwait(false);
+        progress(bytesWritten, bytesWritten);
+        return new BackupResult { Revision = end.Revision, Bytes = bytesWritten };
     }
 
     /// <summary>Runs an operation on a replicated object, and writes the text that it returns.</summary>
     public Task OperateObjectAsync(OperatorRequest request, Stream destination, CancellationToken cancellationToken) => RunAsync(
-        request, request.Position is null ? WriteOutcome.NotApplied : WriteOutcome.Unknown, takePage: null, piece => destination.Write(piece.Span),
+        request, request.Position is null ? WriteOutcome.NotApplied : WriteOutcome.Unknown, onPage: null, chunk => destination.Write(chunk.Span),
         cancellationToken);
 
     /// <inheritdoc cref="IOperatedCluster.OperateWorkAsync"/>
@@ -140,28 +141,28 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
     }
 
     private Task<OperatorResponse> ReadAsync(OperatorRequest request, CancellationToken cancellationToken) =>
-        RunAsync(request, WriteOutcome.NotApplied, takePage: null, takePiece: null, cancellationToken);
+        RunAsync(request, WriteOutcome.NotApplied, onPage: null, onChunk: null, cancellationToken);
 
     private Task<OperatorResponse> WriteAsync(OperatorRequest request, CancellationToken cancellationToken) =>
-        RunAsync(request, WriteOutcome.Unknown, takePage: null, takePiece: null, cancellationToken);
+        RunAsync(request, WriteOutcome.Unknown, onPage: null, onChunk: null, cancellationToken);
 
     private Task<OperatorResponse> RunAsync(
-        OperatorRequest request, WriteOutcome ifBroken, Action<OperatorResponse>? takePage, Action<ReadOnlyMemory<byte>>? takePiece,
+        OperatorRequest request, WriteOutcome outcomeIfBroken, Action<OperatorResponse>? onPage, Action<ReadOnlyMemory<byte>>? onChunk,
         CancellationToken cancellationToken)
     {
-        request = request with { Account = AuditEntry.OwnAccount };
+        request = request with { Account = AuditEntry.ProcessAccount };
         return Task.Factory.StartNew(Run, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
         OperatorResponse Run()
         {
-            TimeSpan patience = request.Operation == OperatorRequest.Status ? StatusPatience : Patience;
-            using IOperatorConnection connection = access.Connect(address, patience, cancellationToken);
+            TimeSpan timeout = request.Operation == OperatorRequest.Status ? StatusTimeout : RequestTimeout;
+            using IOperatorConnection connection = access.Connect(address, timeout, cancellationToken);
             byte[] message = Exchange(connection, JsonSerializer.SerializeToUtf8Bytes(request, OperatorJson.Default.OperatorRequest));
             for (; ; message = Exchange(connection, null))
             {
-                if (message is [OperatorResponse.PieceMark, ..])
+                if (message is [OperatorResponse.ChunkMarker, ..])
                 {
-                    takePiece?.Invoke(message.AsMemory(1));
+                    onChunk?.Invoke(message.AsMemory(1));
                     continue;
                 }
                 OperatorResponse response = JsonSerializer.Deserialize(message, OperatorJson.Default.OperatorResponse)!;
@@ -169,7 +170,7 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
                     throw new RaftKvException(failure.Message, failure.Outcome) { Error = failure.Error };
                 if (!response.More)
                     return response;
-                takePage?.Invoke(response);
+                onPage?.Invoke(response);
             }
         }
 
@@ -182,11 +183,11 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
                     connection.Send(sent);
                 return connection.Receive();
             }
-            catch (IOException broken)
+            catch (IOException error)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                string message = $"The connection to the member at {connection.Remote} broke: {broken.Message.TrimEnd('.')}.";
-                throw new RaftKvException(message, ifBroken, null, broken) { Error = RaftKvError.Timeout };
+                string message = $"The connection to the member at {connection.Remote} broke: {error.Message.TrimEnd('.')}.";
+                throw new RaftKvException(message, outcomeIfBroken, null, error) { Error = RaftKvError.Timeout };
             }
         }
     }

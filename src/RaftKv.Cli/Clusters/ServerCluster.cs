@@ -11,46 +11,47 @@ using MemberKind = RaftKv.Node.MemberKind;
 namespace RaftKv.Cli.Clusters;
 
 /// <summary>A cluster of RaftKv or etcd servers. It is reached through the client API, so authentication and permissions apply.</summary>
-internal sealed class ServerCluster(string[] named, EtcdCredentials credentials) : IOperatedCluster
+internal sealed class ServerCluster(string[] endpoints, EtcdCredentials credentials) : IOperatedCluster
 {
-    private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan FactsPatience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan FactsTimeout = TimeSpan.FromMinutes(1);
 
     // The server first waits for the snapshots of objects, and for the backup of the latest changes.
-    private static readonly TimeSpan ErasePatience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan EraseTimeout = TimeSpan.FromMinutes(2);
 
     // The clients for single members, by URL.
-    private readonly Dictionary<string, RaftKvClient> _members = [];
-    private RaftKvClient? _any;
+    private readonly Dictionary<string, RaftKvClient> _memberClients = [];
+    private RaftKvClient? _clusterClient;
 
-    private RaftKvClient Any => _any ??= Connect(string.Join(',', named), new RaftKvClientOptions().RequestTimeout);
+    private RaftKvClient ClusterClient => _clusterClient ??= Connect(string.Join(',', endpoints), new RaftKvClientOptions().RequestTimeout);
 
-    public async Task<IReadOnlyList<MemberView>> PollAsync(CancellationToken cancellationToken) =>
-        await Task.WhenAll(named.Select(url => AskAsync(url, cancellationToken))).ConfigureAwait(false);
+    public async Task<IReadOnlyList<MemberStatusRow>> PollAsync(CancellationToken cancellationToken) =>
+        await Task.WhenAll(endpoints.Select(url => QueryAsync(url, cancellationToken))).ConfigureAwait(false);
 
-    public async Task<IReadOnlyList<MemberView>> SurveyAsync(CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<MemberStatusRow>> GetStatusesAsync(CancellationToken cancellationToken)
     {
-        IReadOnlyList<MemberView> asked = await PollAsync(cancellationToken).ConfigureAwait(false);
-        if (asked.Where(view => view.Failure is null).MaxBy(view => (view.Role != "learner", view.Term, view.Leads)) is not { } best)
-            return asked;
+        IReadOnlyList<MemberStatusRow> polled = await PollAsync(cancellationToken).ConfigureAwait(false);
+        if (polled.Where(view => view.Failure is null).MaxBy(view => (view.Role != "learner", view.Term, view.IsLeader)) is not { } best)
+            return polled;
         IReadOnlyList<ClusterMember> members =
-            await Member(best.Address).Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false);
-        MemberView[] all = await Task.WhenAll(members.Select(member => FindAsync(member, asked, cancellationToken))).ConfigureAwait(false);
-        long? newest = all.Where(view => view.Leads).MaxBy(view => view.Term)?.Applied;
+            await ClientFor(best.Address).Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false);
+        MemberStatusRow[] all = await Task.WhenAll(members.Select(member => FindAsync(member, polled, cancellationToken))).ConfigureAwait(false);
+        long? leaderApplied = all.Where(view => view.IsLeader).MaxBy(view => view.Term)?.Applied;
         return
         [
-            .. all.Select(view => view.Failure is null && newest is { } applied ? view with { Lag = Math.Max(0, applied - view.Applied) } : view),
-            .. asked.Where(view => view.Failure is null && all.All(member => member.Id != view.Id)).Select(view => view with { Role = "no member" }),
+            .. all.Select(
+                view => view.Failure is null && leaderApplied is { } applied ? view with { Lag = Math.Max(0, applied - view.Applied) } : view),
+            .. polled.Where(view => view.Failure is null && all.All(member => member.Id != view.Id)).Select(view => view with { Role = "no member" }),
         ];
     }
 
     public async Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken) =>
-        [.. (await Any.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false)).Select(Describe)];
+        [.. (await ClusterClient.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false)).Select(Describe)];
 
-    public async Task<string> GetFactsAsync(MemberView member, bool withHashes, CancellationToken cancellationToken)
+    public async Task<string> GetFactsAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken)
     {
-        await using RaftKvClient patient = Connect(member.Address, FactsPatience);
-        return await patient.Administration.CollectFactsAsync(withHashes, cancellationToken).ConfigureAwait(false);
+        await using RaftKvClient client = Connect(member.Address, FactsTimeout);
+        return await client.Administration.CollectFactsAsync(withHashes, cancellationToken).ConfigureAwait(false);
     }
 
     public async Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken)
@@ -65,13 +66,13 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
             case MembershipAction.Remove when order.Force:
                 throw new IOException("--force is not supported for servers; start them with --strict-reconfig-check=false instead.");
             case MembershipAction.Remove:
-                await Any.Administration.RemoveMemberAsync(member, cancellationToken).ConfigureAwait(false);
+                await ClusterClient.Administration.RemoveMemberAsync(member, cancellationToken).ConfigureAwait(false);
                 return null;
             case MembershipAction.Promote:
-                await Any.Administration.PromoteMemberAsync(member, cancellationToken).ConfigureAwait(false);
+                await ClusterClient.Administration.PromoteMemberAsync(member, cancellationToken).ConfigureAwait(false);
                 return null;
             case MembershipAction.Move:
-                await Any.Administration.MoveMemberAsync(member, PeerUrl(order), cancellationToken).ConfigureAwait(false);
+                await ClusterClient.Administration.MoveMemberAsync(member, PeerUrl(order), cancellationToken).ConfigureAwait(false);
                 return null;
             case MembershipAction.ActivateFormat:
                 throw new IOException(
@@ -84,35 +85,36 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
 
     public async Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken)
     {
-        IReadOnlyList<MemberView> all = await SurveyAsync(cancellationToken).ConfigureAwait(false);
-        MemberView leader = all.Where(view => view.Leads).MaxBy(view => view.Term)
+        IReadOnlyList<MemberStatusRow> all = await GetStatusesAsync(cancellationToken).ConfigureAwait(false);
+        MemberStatusRow leader = all.Where(view => view.IsLeader).MaxBy(view => view.Term)
             ?? throw new IOException("The leader is unreachable, and only the leader can transfer leadership. If the cluster has a leader, "
                 + "add its address to --endpoints.");
-        await Member(leader.Address).Administration.MoveLeaderAsync(unchecked((ulong)member.Id), cancellationToken).ConfigureAwait(false);
+        await ClientFor(leader.Address).Administration.MoveLeaderAsync(unchecked((ulong)member.Id), cancellationToken).ConfigureAwait(false);
     }
 
-    public async Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken)
+    public async Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken)
     {
-        await foreach (KeyValue pair in Any.EnumerateAsync(range, options, cancellationToken).ConfigureAwait(false))
-            take(pair);
+        await foreach (KeyValue pair in ClusterClient.EnumerateAsync(range, options, cancellationToken).ConfigureAwait(false))
+            onPair(pair);
     }
 
-    public Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) => Any.CountAsync(range, null, cancellationToken).AsTask();
+    public Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) =>
+        ClusterClient.CountAsync(range, null, cancellationToken).AsTask();
 
     public Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
-        Any.PutAsync(key, value, null, cancellationToken).AsTask();
+        ClusterClient.PutAsync(key, value, null, cancellationToken).AsTask();
 
     public Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken) =>
-        Any.DeleteAsync(range, null, cancellationToken).AsTask();
+        ClusterClient.DeleteAsync(range, null, cancellationToken).AsTask();
 
-    public Task CompactAsync(long revision, CancellationToken cancellationToken) => Any.CompactAsync(revision, cancellationToken).AsTask();
+    public Task CompactAsync(long revision, CancellationToken cancellationToken) => ClusterClient.CompactAsync(revision, cancellationToken).AsTask();
 
     public async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken)
     {
-        await using RaftKvClient patient = Connect(string.Join(',', named), ErasePatience);
+        await using RaftKvClient client = Connect(string.Join(',', endpoints), EraseTimeout);
         try
         {
-            return await patient.Administration.EraseAsync(isForced, cancellationToken).ConfigureAwait(false);
+            return await client.Administration.EraseAsync(isForced, cancellationToken).ConfigureAwait(false);
         }
         catch (RaftKvException refusal) when (refusal.Error == RaftKvError.FormatNotActive)
         {
@@ -124,65 +126,70 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
     }
 
     public Task<string> DismissAsync(long[] members, CancellationToken cancellationToken) =>
-        Any.Administration.DismissAsync(members, cancellationToken);
+        ClusterClient.Administration.DismissAsync(members, cancellationToken);
 
-    public Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => Any.Administration.GetErasureStatusAsync(cancellationToken);
+    public Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
+        ClusterClient.Administration.GetErasureStatusAsync(cancellationToken);
 
     public async Task<WorkResponse> OperateWorkAsync(OperatorRequest request, CancellationToken cancellationToken)
     {
-        await using RaftKvClient client = Connect(string.Join(',', named), new RaftKvClientOptions().RequestTimeout, request.Operation);
+        await using RaftKvClient client = Connect(string.Join(',', endpoints), new RaftKvClientOptions().RequestTimeout, request.Operation);
         return await new WorkOperations(client, TimeProvider.System).RunAsync(request, cancellationToken).ConfigureAwait(false);
     }
 
-    public Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken) => Any.Administration.DisarmAsync(cancellationToken);
+    public Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken) =>
+        ClusterClient.Administration.DisarmAsync(cancellationToken);
 
     public Task BackupAsync(Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken) =>
-        named is [var url]
-            ? Member(url).Administration.BackupWithProgressAsync(destination, progress, cancellationToken)
-            : throw new IOException(ServerOptions.OneMember);
+        endpoints is [var url]
+            ? ClientFor(url).Administration.BackupWithProgressAsync(destination, progress, cancellationToken)
+            : throw new IOException(ServerOptions.SingleEndpointMessage);
 
     public async ValueTask DisposeAsync()
     {
-        foreach (RaftKvClient client in _members.Values)
+        foreach (RaftKvClient client in _memberClients.Values)
             await client.DisposeAsync().ConfigureAwait(false);
-        if (_any is not null)
-            await _any.DisposeAsync().ConfigureAwait(false);
+        if (_clusterClient is not null)
+            await _clusterClient.DisposeAsync().ConfigureAwait(false);
     }
 
     private async Task<(string Id, string Next)> AddAsync(string url, bool isLearner, CancellationToken cancellationToken)
     {
         // List the members first. After the change, an etcd cluster may have no quorum until the new member runs.
-        IReadOnlyList<ClusterMember> others = await Any.Administration.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-        ClusterMember added = await Any.Administration.AddMemberAsync(url, isLearner, cancellationToken).ConfigureAwait(false);
-        IEnumerable<string> places = others.SelectMany(
-            other => other.PeerUrls.Select(place => $"{(other.Name.Length > 0 ? other.Name : Id(other.Id))}={place}"));
+        IReadOnlyList<ClusterMember> others = await ClusterClient.Administration.ListMembersAsync(cancellationToken).ConfigureAwait(false);
+        ClusterMember added = await ClusterClient.Administration.AddMemberAsync(url, isLearner, cancellationToken).ConfigureAwait(false);
+        IEnumerable<string> peerEntries = others.SelectMany(
+            other => other.PeerUrls.Select(peerUrl => $"{(other.Name.Length > 0 ? other.Name : Id(other.Id))}={peerUrl}"));
         return (Id(added.Id), "Start it with an empty directory, a unique NAME and --name=NAME --initial-cluster-state=existing "
-            + $"--initial-advertise-peer-urls={url} --initial-cluster={string.Join(',', places)},NAME={url}");
+            + $"--initial-advertise-peer-urls={url} --initial-cluster={string.Join(',', peerEntries)},NAME={url}");
     }
 
-    private async Task<MemberView> FindAsync(ClusterMember member, IReadOnlyList<MemberView> asked, CancellationToken cancellationToken)
+    private async Task<MemberStatusRow> FindAsync(ClusterMember member, IReadOnlyList<MemberStatusRow> polled, CancellationToken cancellationToken)
     {
         ListedMember info = Describe(member);
         // If any given endpoint uses TLS, never send the password over a connection without TLS.
-        bool needsTls = named.Any(IsSecure);
-        MemberView? view = asked.FirstOrDefault(view => view.Id == info.Name);
+        bool needsTls = endpoints.Any(IsSecure);
+        MemberStatusRow? view = polled.FirstOrDefault(view => view.Id == info.Name);
         foreach (string url in member.ClientUrls.Where(url => IsSecure(url) || (!needsTls && url.StartsWith("http://", StringComparison.Ordinal))))
         {
             if (view is { Failure: null })
                 break;
-            view = asked.FirstOrDefault(view => view.Address == url) ?? await AskAsync(url, cancellationToken).ConfigureAwait(false);
+            view = polled.FirstOrDefault(view => view.Address == url) ?? await QueryAsync(url, cancellationToken).ConfigureAwait(false);
             if (view.Failure is null && view.Id != info.Name)
-                view = Silent(url, $"Member {view.Id} responds at the URL that this member advertises; add this member's own URL to --endpoints.");
+            {
+                view = Unreachable(
+                    url, $"Member {view.Id} responds at the URL that this member advertises; add this member's own URL to --endpoints.");
+            }
         }
-        view ??= Silent("", member.ClientUrls.Count == 0 ? "It has not started." : "It advertises no URL with the scheme of --endpoints; "
+        view ??= Unreachable("", member.ClientUrls.Count == 0 ? "It has not started." : "It advertises no URL with the scheme of --endpoints; "
             + "add its URL to --endpoints.");
         return view with { Info = info };
     }
 
-    private async Task<MemberView> AskAsync(string url, CancellationToken cancellationToken)
+    private async Task<MemberStatusRow> QueryAsync(string url, CancellationToken cancellationToken)
     {
-        EndPointStatus status = (await Member(url).Administration.GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false))[0];
-        return status.Failure is not null ? new MemberView(url) { Failure = status.Failure } : new MemberView(url)
+        EndPointStatus status = (await ClientFor(url).Administration.GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false))[0];
+        return status.Failure is not null ? new MemberStatusRow(url) { Failure = status.Failure } : new MemberStatusRow(url)
         {
             Id = Id(status.MemberId),
             Cluster = Id(status.ClusterId),
@@ -197,16 +204,16 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
         };
     }
 
-    private RaftKvClient Member(string url)
+    private RaftKvClient ClientFor(string url)
     {
-        lock (_members)
-            return _members.TryGetValue(url, out RaftKvClient? known) ? known : _members[url] = Connect(url, StatusPatience);
+        lock (_memberClients)
+            return _memberClients.TryGetValue(url, out RaftKvClient? known) ? known : _memberClients[url] = Connect(url, StatusTimeout);
     }
 
-    private RaftKvClient Connect(string urls, TimeSpan patience, string? command = null) => new(new RaftKvClientOptions
+    private RaftKvClient Connect(string urls, TimeSpan timeout, string? command = null) => new(new RaftKvClientOptions
     {
         // Monitoring polls the status of jobs and queues, and its reads would flood the audit trail.
-        OperatorAccount = AuditTrail.IsStatusQuery(command) ? null : AuditEntry.OwnAccount,
+        OperatorAccount = AuditTrail.IsStatusQuery(command) ? null : AuditEntry.ProcessAccount,
         OperatorCommand = command,
         EndPoints = urls,
         TrustedCaFile = credentials.TrustedRootsFile,
@@ -214,11 +221,12 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
         KeyFile = credentials.CertificateFile is { } certificate ? credentials.KeyFile ?? certificate : null,
         User = credentials.User,
         Password = credentials.User is null ? null : credentials.Password,
-        RequestTimeout = patience,
-        ConnectTimeout = StatusPatience,
+        RequestTimeout = timeout,
+        ConnectTimeout = StatusTimeout,
     });
 
-    private static MemberView Silent(string url, string reason) => new(url) { Failure = new RaftKvException(reason, WriteOutcome.NotApplied) };
+    private static MemberStatusRow Unreachable(string url, string reason) =>
+        new(url) { Failure = new RaftKvException(reason, WriteOutcome.NotApplied) };
 
     private static ListedMember Describe(ClusterMember member) => ListedMember.Of(
         new MemberEntry

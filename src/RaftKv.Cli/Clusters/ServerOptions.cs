@@ -7,7 +7,7 @@ namespace RaftKv.Cli.Clusters;
 /// <summary>The options that locate running servers. They have the same names as in etcdctl.</summary>
 internal sealed class ServerOptions(IDictionary variables)
 {
-    public const string OneMember = "--endpoints must name one member: the member whose data is copied.";
+    public const string SingleEndpointMessage = "--endpoints must name one member: the member whose data is copied.";
 
     private const string DefaultEndpoint = "127.0.0.1:2379";
 
@@ -35,7 +35,7 @@ internal sealed class ServerOptions(IDictionary variables)
     }
 
     /// <summary>Whether the command line names servers.</summary>
-    public bool AreNamed(ParseResult parsed) => parsed.GetValue(_endpoints) is not null;
+    public bool HasEndpoints(ParseResult parsed) => parsed.GetValue(_endpoints) is not null;
 
     public EtcdCredentials Credentials(ParseResult parsed)
     {
@@ -60,8 +60,8 @@ internal sealed class ServerOptions(IDictionary variables)
                 .Select(endpoint => endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"{scheme}://{endpoint}"),
         ];
         // The URLs appear in the output. A password in a URL is not used; it belongs in --user.
-        urls = [.. urls.Select(UrlText.RedactOne)];
-        return urls.Length > 0 && urls.All(url => Uri.TryCreate(url, UriKind.Absolute, out Uri? place) && place.Scheme is "http" or "https")
+        urls = [.. urls.Select(UrlText.RedactUrl)];
+        return urls.Length > 0 && urls.All(url => Uri.TryCreate(url, UriKind.Absolute, out Uri? uri) && uri.Scheme is "http" or "https")
             ? urls
             : throw new IOException("--endpoints takes host:port, http://host:port or https://host:port, separated by commas.");
     }
@@ -71,7 +71,7 @@ internal sealed class ServerOptions(IDictionary variables)
 
     /// <summary>Connects to the given endpoint. Fails if there are several.</summary>
     public EtcdConnection ConnectToOne(ParseResult parsed) =>
-        Urls(parsed) is [var url] ? new EtcdConnection(url, Credentials(parsed)) : throw new IOException(OneMember);
+        Urls(parsed) is [var url] ? new EtcdConnection(url, Credentials(parsed)) : throw new IOException(SingleEndpointMessage);
 
     private string? Read(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) ?? VariableOf(option);
 }

@@ -44,7 +44,7 @@ internal static class DataLayout
     public static string EtcdDatabase(string dataDirectory) => Path.Combine(Member(dataDirectory), "snap", "db");
 
     /// <summary>Whether the directory holds a member's identity, or etcd files to take over.</summary>
-    public static bool HoldsMember(string dataDirectory) => File.Exists(Identity(dataDirectory)) || EtcdDirectory.Exists(dataDirectory);
+    public static bool ContainsMember(string dataDirectory) => File.Exists(Identity(dataDirectory)) || EtcdDirectory.Exists(dataDirectory);
 
     /// <summary>Whether a directory is itself a store, as an application's data directory is.</summary>
     public static bool IsStore(string directory) => File.Exists(Path.Combine(directory, "identity"));

@@ -40,12 +40,12 @@ internal static class LayoutMigration
             PrivateFiles.CreateDirectory(DataLayout.Store(dataDirectory));
             PrivateFiles.Write(Path.Combine(DataLayout.Store(dataDirectory), DataLayout.IdentityName), File.ReadAllBytes(identity));
         }
-        string? hindrance = store is null ? null : Move(store, dataDirectory);
-        if (hindrance is null)
+        string? moveError = store is null ? null : Move(store, dataDirectory);
+        if (moveError is null)
             Link(Path.Combine(dataDirectory, DataLayout.StoreName), DataLayout.StoreLink);
         Link(Path.Combine(dataDirectory, DataLayout.IdentityName), Path.Combine(DataLayout.StoreName, DataLayout.IdentityName));
         PrivateFiles.FlushDirectory(dataDirectory);
-        return hindrance;
+        return moveError;
     }
 
     /// <summary>Checks that no member is running on a store.</summary>

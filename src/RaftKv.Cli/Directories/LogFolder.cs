@@ -17,7 +17,7 @@ internal static class LogFolder
     /// <summary>
     /// Returns the log's folder. Returns null without the flag, or if the folder would collide with the store or be inside <c>member</c>.
     /// </summary>
-    public static string? Of(string dataDirectory, string? walDirectory) =>
+    public static string? GetPath(string dataDirectory, string? walDirectory) =>
         walDirectory is null
         || Path.GetRelativePath(dataDirectory, walDirectory).Split(Path.DirectorySeparatorChar)[0] is "." or "member" or DataLayout.StoreName
             ? null
@@ -28,23 +28,23 @@ internal static class LogFolder
     {
         string inner = Path.Combine(DataLayout.Store(dataDirectory), "wal");
         bool isInside = Directory.Exists(inner) && Directory.EnumerateFiles(inner, "*.wal").Any();
-        return Of(dataDirectory, walDirectory) is { } folder && (!isInside || Directory.Exists(folder)) ? folder : null;
+        return GetPath(dataDirectory, walDirectory) is { } folder && (!isInside || Directory.Exists(folder)) ? folder : null;
     }
 
     /// <summary>Finds the log of a stopped member. Returns null if an application uses a custom log store.</summary>
     /// <param name="store">The store's directory.</param>
-    /// <param name="named">A server's <c>--wal-dir</c> or an application's log directory. Null for the location that the member last used.</param>
+    /// <param name="logPath">A server's <c>--wal-dir</c> or an application's log directory. Null for the location that the member last used.</param>
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
-    public static string? Find(string store, string? named) => ClusterRecovery.FindLogDirectory(
-        store, named is not null && Path.Combine(named, DataLayout.StoreName) is var folder && Directory.Exists(folder) ? folder : named);
+    public static string? Find(string store, string? logPath) => ClusterRecovery.FindLogDirectory(
+        store, logPath is not null && Path.Combine(logPath, DataLayout.StoreName) is var folder && Directory.Exists(folder) ? folder : logPath);
 
     /// <summary>Moves the log of a superseded store aside, so that the new store can use the folder.</summary>
     /// <returns>The <c>--wal-dir</c> to use for serving the superseded store.</returns>
     public static string SetAside(string folder, string name)
     {
-        string aside = Path.Combine(Path.GetDirectoryName(folder)!, RollbackCopies.Superseded, name);
-        PrivateFiles.CreateDirectory(aside);
-        PrivateFiles.Move(folder, Path.Combine(aside, DataLayout.StoreName));
-        return aside;
+        string archivePath = Path.Combine(Path.GetDirectoryName(folder)!, RollbackCopies.Superseded, name);
+        PrivateFiles.CreateDirectory(archivePath);
+        PrivateFiles.Move(folder, Path.Combine(archivePath, DataLayout.StoreName));
+        return archivePath;
     }
 }

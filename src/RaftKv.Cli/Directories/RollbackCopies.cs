@@ -18,7 +18,11 @@ internal static class RollbackCopies
             yield return $"the files of etcd in {DataLayout.Member(dataDirectory)} (remove them with raftkv discard-etcd)";
         if (Directory.Exists(walDirectory) && Directory.EnumerateFiles(walDirectory, EtcdSegments).Any())
             yield return $"the log of etcd in {walDirectory} (remove it with raftkv discard-etcd --wal-dir, or delete the files *.wal)";
-        foreach (string folder in new[] { dataDirectory, walDirectory }.OfType<string>().Distinct().Select(static at => Path.Combine(at, Superseded)))
+        foreach (string folder in new[]
+        {
+            dataDirectory,
+            walDirectory,
+        }.OfType<string>().Distinct().Select(static root => Path.Combine(root, Superseded)))
         {
             if (Directory.Exists(folder) && Directory.EnumerateFiles(folder, "*", SearchOption.AllDirectories).Any())
                 yield return $"the superseded stores in {folder} (delete the folder)";

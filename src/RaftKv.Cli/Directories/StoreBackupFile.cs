@@ -11,18 +11,18 @@ namespace RaftKv.Cli.Directories;
 internal sealed class StoreBackupFile(string path, string? unwrapped = null) : IStorageDirectory
 {
     // The offsets of the two meta pages. A backup may contain only one of them.
-    private static readonly int[] Metas = [0, 4096];
+    private static readonly int[] MetaPageOffsets = [0, 4096];
 
     public string Path => path;
 
     /// <summary>Whether a file has the magic number of a store's backup. An etcd snapshot does not.</summary>
-    public static bool IsOne(string path)
+    public static bool IsStoreBackup(string path)
     {
         if (!File.Exists(path))
             return false;
         using SafeFileHandle file = File.OpenHandle(path);
         byte[] magic = new byte[8];
-        return Metas.Any(offset => RandomAccess.Read(file, magic, offset) == magic.Length
+        return MetaPageOffsets.Any(offset => RandomAccess.Read(file, magic, offset) == magic.Length
             && (magic.AsSpan().SequenceEqual("RFKVSTR1"u8) || (offset == 0 && DumpHeader.Magic.SequenceEqual(magic))));
     }
 
@@ -32,23 +32,23 @@ internal sealed class StoreBackupFile(string path, string? unwrapped = null) : I
 
     public IStorageFile Open(string name) => new ReadOnlyFile(path, File.OpenHandle(unwrapped ?? path));
 
-    public IStorageFile Create(string name) => throw Refusal(path);
+    public IStorageFile Create(string name) => throw ReadOnlyError(path);
 
-    public void Rename(string from, string to) => throw Refusal(path);
+    public void Rename(string from, string to) => throw ReadOnlyError(path);
 
-    public void Delete(string name) => throw Refusal(path);
+    public void Delete(string name) => throw ReadOnlyError(path);
 
-    public IStorageDirectory OpenDirectory(string name) => throw Refusal(path);
+    public IStorageDirectory OpenDirectory(string name) => throw ReadOnlyError(path);
 
-    public void Flush() => throw Refusal(path);
+    public void Flush() => throw ReadOnlyError(path);
 
-    public IDisposable Lock() => throw Refusal(path);
+    public IDisposable Lock() => throw ReadOnlyError(path);
 
     public void Dispose()
     {
     }
 
-    private static StorageIoException Refusal(string path) => new($"{path} is a backup, which is read-only.");
+    private static StorageIoException ReadOnlyError(string path) => new($"{path} is a backup, which is read-only.");
 
     private sealed class ReadOnlyFile(string path, SafeFileHandle handle) : IStorageFile
     {
@@ -66,11 +66,11 @@ internal sealed class StoreBackupFile(string path, string? unwrapped = null) : I
             }
         }
 
-        public void Write(long offset, ReadOnlySpan<byte> source) => throw Refusal(path);
+        public void Write(long offset, ReadOnlySpan<byte> source) => throw ReadOnlyError(path);
 
-        public void SetLength(long length) => throw Refusal(path);
+        public void SetLength(long length) => throw ReadOnlyError(path);
 
-        public void Flush() => throw Refusal(path);
+        public void Flush() => throw ReadOnlyError(path);
 
         public void Dispose() => handle.Dispose();
     }

@@ -29,10 +29,10 @@ internal sealed class UnwrappedFile : IDisposable
     /// <param name="path">The file.</param>
     /// <param name="subject">What messages call the file.</param>
     /// <param name="keys">The keys to choose from.</param>
-    /// <param name="acceptsPart">Whether to return the content that precedes any damage, if that is the start of a store's backup.</param>
+    /// <param name="allowPartial">Whether to return the content that precedes any damage, if that is the start of a store's backup.</param>
     /// <exception cref="IOException">The file is truncated, damaged or renamed, or holds only changes.</exception>
     /// <exception cref="RaftKvException">The file needs another key.</exception>
-    public static UnwrappedFile? Open(string path, string subject, BackupKeys keys, bool acceptsPart = false)
+    public static UnwrappedFile? Open(string path, string subject, BackupKeys keys, bool allowPartial = false)
     {
         if (!File.Exists(path))
             return null;
@@ -45,7 +45,7 @@ internal sealed class UnwrappedFile : IDisposable
         using FileStream file = File.OpenRead(path);
         try
         {
-            return name is null ? Decrypt(file, subject, keys, acceptsPart) : Copy(acceptsPart, copy =>
+            return name is null ? Decrypt(file, subject, keys, allowPartial) : Copy(allowPartial, copy =>
             {
                 foreach (ReadOnlyMemory<byte> piece in BackupFile.Read(name, file, keys))
                     copy.Write(piece.Span);
@@ -61,18 +61,18 @@ internal sealed class UnwrappedFile : IDisposable
 
     public void Dispose() => _folder.Delete(recursive: true);
 
-    private static UnwrappedFile? Decrypt(FileStream file, string subject, BackupKeys keys, bool acceptsPart)
+    private static UnwrappedFile? Decrypt(FileStream file, string subject, BackupKeys keys, bool allowPartial)
     {
         using DecryptingStream content = new(file, EncryptedFormat.SingleFileName, keys, subject);
         if (content.KeyId != 0)
-            return Copy(acceptsPart, content.CopyTo);
+            return Copy(allowPartial, content.CopyTo);
         Span<byte> start = stackalloc byte[PlainChainStart.Length];
         return start[..content.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(PlainChainStart)
             ? throw new IOException($"{subject} was renamed. {NameRule}")
             : null;
     }
 
-    private static UnwrappedFile Copy(bool acceptsPart, Action<Stream> fill)
+    private static UnwrappedFile Copy(bool allowPartial, Action<Stream> fill)
     {
         UnwrappedFile copy = new();
         try
@@ -83,7 +83,7 @@ internal sealed class UnwrappedFile : IDisposable
         }
         catch (Exception e)
         {
-            if (acceptsPart && e is InvalidDataException && StoreBackupFile.IsOne(copy.Path))
+            if (allowPartial && e is InvalidDataException && StoreBackupFile.IsStoreBackup(copy.Path))
             {
                 copy.Damage = e.Message;
                 return copy;

@@ -19,7 +19,7 @@ internal static class BenchCommand
         Option<int> clients = new("--clients") { Description = "the number of concurrent requests", DefaultValueFactory = _ => 100 };
         Option<int> total = new("--total") { Description = "the total number of requests", DefaultValueFactory = _ => 10_000 };
         Option<int> bytes = new("--val-size") { Description = "the value size, in bytes", DefaultValueFactory = _ => 256 };
-        Option<string> format = ToolOutput.Format();
+        Option<string> format = ToolOutput.FormatOption();
         Command command = new("bench", $"benchmark a running cluster; puts use keys under {Prefix}") { kind, clients, total, bytes, format };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
@@ -28,32 +28,32 @@ internal static class BenchCommand
             byte[] value = new byte[Math.Max(0, parsed.GetValue(bytes))];
             bool isPut = parsed.GetValue(kind) == "put";
             int count = Math.Max(1, parsed.GetValue(total));
-            TimeSpan[] times = new TimeSpan[count];
+            TimeSpan[] latencies = new TimeSpan[count];
             int next = -1;
             async Task WorkAsync(EtcdConnection member)
             {
-                for (int at = Interlocked.Increment(ref next); at < count; at = Interlocked.Increment(ref next))
+                for (int index = Interlocked.Increment(ref next); index < count; index = Interlocked.Increment(ref next))
                 {
-                    byte[] key = Encoding.ASCII.GetBytes($"{Prefix}{at:x8}");
-                    long begun = TimeProvider.System.GetTimestamp();
+                    byte[] key = Encoding.ASCII.GetBytes($"{Prefix}{index:x8}");
+                    long startedAt = TimeProvider.System.GetTimestamp();
                     await (isPut ? member.PutAsync(key, value, cancellationToken) : member.ReadAsync(key, cancellationToken)).ConfigureAwait(false);
-                    times[at] = TimeProvider.System.GetElapsedTime(begun);
-                    output.Progress("requests", at + 1, count);
+                    latencies[index] = TimeProvider.System.GetElapsedTime(startedAt);
+                    output.Progress("requests", index + 1, count);
                 }
             }
             long start = TimeProvider.System.GetTimestamp();
             IEnumerable<int> workers = Enumerable.Range(0, Math.Max(1, parsed.GetValue(clients)));
-            await Task.WhenAll(workers.Select(at => WorkAsync(members[at % members.Count]))).ConfigureAwait(false);
-            TimeSpan all = TimeProvider.System.GetElapsedTime(start);
+            await Task.WhenAll(workers.Select(index => WorkAsync(members[index % members.Count]))).ConfigureAwait(false);
+            TimeSpan elapsed = TimeProvider.System.GetElapsedTime(start);
             foreach (EtcdConnection member in members)
                 member.Dispose();
-            Array.Sort(times);
+            Array.Sort(latencies);
             output.Write(parsed.GetValue(format)!, new JsonObject
             {
-                ["requests/s"] = Math.Round(count / all.TotalSeconds),
-                ["median ms"] = Milliseconds(times[count / 2]),
-                ["99 % ms"] = Milliseconds(times[count * 99L / 100]),
-                ["slowest ms"] = Milliseconds(times[^1]),
+                ["requests/s"] = Math.Round(count / elapsed.TotalSeconds),
+                ["median ms"] = Milliseconds(latencies[count / 2]),
+                ["99 % ms"] = Milliseconds(latencies[count * 99L / 100]),
+                ["slowest ms"] = Milliseconds(latencies[^1]),
             });
         });
         return command;

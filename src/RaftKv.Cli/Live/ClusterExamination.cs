@@ -8,62 +8,65 @@ namespace RaftKv.Cli.Live;
 /// <summary>Diagnoses a running cluster. It checks up to three times, so that transient problems are not reported.</summary>
 internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput output)
 {
-    private const int LooksMax = 3;
+    private const int AttemptsMax = 3;
 
-    private static readonly string[] MayPass = [Checks.Quorum, Checks.Member, Checks.Lag, Checks.Hash];
+    private static readonly string[] TransientChecks = [CheckNames.Quorum, CheckNames.Member, CheckNames.Lag, CheckNames.Hash];
 
     /// <returns>The latest facts, the findings, and the latest facts with hashes, which are null if hashes were skipped.</returns>
     public async Task<(ClusterFacts Facts, IReadOnlyList<Finding> Findings, ClusterFacts? Hashed)> RunAsync(
         bool withHashes, CancellationToken cancellationToken)
     {
-        IReadOnlyList<MemberView> members = await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false);
+        IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
         if (members.All(member => member.Failure is not null))
-            throw MemberFailures.Reason(members.Select(member => member.Failure!));
-        MemberView[] reached = [.. members.Where(member => member.Failure is null).OrderByDescending(member => (member.Leads, member.Term))];
+            throw MemberFailures.Combine(members.Select(member => member.Failure!));
+        MemberStatusRow[] reachable =
+            [.. members.Where(member => member.Failure is null).OrderByDescending(member => (member.IsLeader, member.Term))];
         ClusterFacts? earlier = null;
         ClusterFacts? hashed = null;
-        for (int look = 1; ; look++)
+        for (int attempt = 1; ; attempt++)
         {
-            ClusterFacts facts = await LookAsync(reached, withHashes, cancellationToken).ConfigureAwait(false);
+            ClusterFacts facts = await CollectFactsAsync(reachable, withHashes, cancellationToken).ConfigureAwait(false);
             // Name the cluster as "raftkv status" does. For servers, that is the cluster ID.
-            facts.Cluster = reached[0].Cluster;
-            IReadOnlyList<Finding> findings = Diagnosis.Of(facts, earlier);
+            facts.Cluster = reachable[0].Cluster;
+            IReadOnlyList<Finding> findings = Diagnosis.Evaluate(facts, earlier);
             if (withHashes)
                 hashed = facts;
-            if (look == LooksMax || (!findings.Any(finding => MayPass.Contains(finding.Check)) && Diagnosis.IsConclusive(facts, earlier)))
+            if (attempt == AttemptsMax
+                || (!findings.Any(finding => TransientChecks.Contains(finding.Check)) && Diagnosis.IsConclusive(facts, earlier)))
                 return (facts, findings, hashed);
             // Hash again only if there was a finding about the hashes.
-            withHashes &= findings.Any(finding => finding.Check == Checks.Hash);
+            withHashes &= findings.Any(finding => finding.Check == CheckNames.Hash);
             earlier = earlier?.FindLeader() is null ? facts : earlier;
-            output.Waiting("checking again, to rule out temporary problems");
+            output.ShowWaiting("checking again, to rule out temporary problems");
             await Task.Delay(Diagnosis.LagInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 
     // The first member reports on all members that it can reach. Members that are partitioned from it are queried directly.
-    private async Task<ClusterFacts> LookAsync(MemberView[] reached, bool withHashes, CancellationToken cancellationToken)
+    private async Task<ClusterFacts> CollectFactsAsync(MemberStatusRow[] reachable, bool withHashes, CancellationToken cancellationToken)
     {
-        ClusterFacts? all = null;
+        ClusterFacts? merged = null;
         List<RaftKvException> failures = [];
-        foreach (MemberView member in reached.Where(member => all?.Answers.Any(answer => all.NameOf(answer.Id) == member.Id) != true))
+        foreach (MemberStatusRow member in reachable.Where(
+            member => merged?.Answers.Any(response => merged.NameOf(response.Id) == member.Id) != true))
         {
             try
             {
-                string json = await cluster.GetFactsAsync(member, withHashes && all is null, cancellationToken).ConfigureAwait(false);
-                ClusterFacts told = Parse(member, json);
-                all ??= told;
-                IEnumerable<MemberFacts> listed = told.Answers.Where(answer => all.Members.Any(known => known.Id == answer.Id));
-                all.Answers = [.. all.Answers.UnionBy(listed, answer => answer.Id)];
+                string json = await cluster.GetFactsAsync(member, withHashes && merged is null, cancellationToken).ConfigureAwait(false);
+                ClusterFacts reported = Parse(member, json);
+                merged ??= reported;
+                IEnumerable<MemberFacts> listed = reported.Answers.Where(response => merged.Members.Any(known => known.Id == response.Id));
+                merged.Answers = [.. merged.Answers.UnionBy(listed, response => response.Id)];
             }
             catch (RaftKvException failure)
             {
                 failures.Add(failure);
             }
         }
-        return all ?? throw MemberFailures.Reason(failures);
+        return merged ?? throw MemberFailures.Combine(failures);
     }
 
-    private static ClusterFacts Parse(MemberView member, string json)
+    private static ClusterFacts Parse(MemberStatusRow member, string json)
     {
         try
         {

@@ -12,8 +12,8 @@ namespace RaftKv.Cli.Live;
 internal static class DoctorCommand
 {
     // The exit codes 1 and 2 have the same meaning as for all commands.
-    private const int Warnings = 3;
-    private const int Critical = 4;
+    private const int WarningExitCode = 3;
+    private const int CriticalExitCode = 4;
 
     public static Command Create(ToolOutput output, ClusterOptions options)
     {
@@ -23,10 +23,11 @@ internal static class DoctorCommand
         {
             (ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed) =
                 await new ClusterExamination(cluster, output).RunAsync(!parsed.GetValue(skipsHashes), cancellationToken).ConfigureAwait(false);
-            (IReadOnlyList<Finding> stuck, string? workError) = await ExamineWorkAsync(cluster, facts, cancellationToken).ConfigureAwait(false);
-            findings = [.. findings, .. stuck];
+            (IReadOnlyList<Finding> workFindings, string? workError) = await ExamineWorkAsync(cluster, facts, cancellationToken)
+                .ConfigureAwait(false);
+            findings = [.. findings, .. workFindings];
             output.Report(format, Describe(facts, findings, hashed, workError), Lines(facts, findings, hashed, workError));
-            return findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? Critical : Warnings;
+            return findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? CriticalExitCode : WarningExitCode;
         });
     }
 
@@ -54,13 +55,13 @@ internal static class DoctorCommand
         ["lastBackupAgeSeconds"] = facts.FindBackup()?.AgeSeconds,
         ["notExamined"] = List(NotExamined(facts)),
         ["workNotExamined"] = workError,
-        ["hashed"] = List(Hashed(hashed)),
+        ["hashed"] = List(HashedMembers(hashed)),
         ["notCompared"] = new JsonArray(
-            [.. NotCompared(hashed, facts).Select(one => new JsonObject { ["member"] = one.Member, ["reason"] = one.Reason })]),
+            [.. NotCompared(hashed, facts).Select(entry => new JsonObject { ["member"] = entry.Member, ["reason"] = entry.Reason })]),
         ["zones"] = new JsonArray(
         [
             .. facts.Members.Select(member =>
-                new JsonObject { ["member"] = member.Name, ["zone"] = facts.AnswerOf(member.Id)?.Zone, ["votes"] = member.Votes }),
+                new JsonObject { ["member"] = member.Name, ["zone"] = facts.FactsOf(member.Id)?.Zone, ["votes"] = member.Votes }),
         ]),
         ["objects"] = new JsonArray([.. ObjectCommands.Rows(facts)]),
         ["findings"] = new JsonArray(
@@ -82,9 +83,9 @@ internal static class DoctorCommand
     {
         string tolerance = facts.FindHealth() is { } health ? $" and tolerates {Count(health.FailuresTolerated, "failure")}" : "";
         yield return $"Cluster {facts.Cluster} has {Count(facts.Members.Count, "member")}{tolerance}.";
-        if (NotExamined(facts) is { Length: > 0 } silent)
-            yield return $"Not examined (no response): {Members(silent)}.";
-        yield return Hashed(hashed) is { Length: > 0 } names
+        if (NotExamined(facts) is { Length: > 0 } unreachable)
+            yield return $"Not examined (no response): {Members(unreachable)}.";
+        yield return HashedMembers(hashed) is { Length: > 0 } names
             ? $"Hashed: {Members(names)}."
             : "No hashes: they were skipped, or none was ready in time.";
         foreach ((string member, string reason) in NotCompared(hashed, facts))
@@ -92,7 +93,7 @@ internal static class DoctorCommand
         yield return facts.FindBackup() switch
         {
             null => "No backups are set up.",
-            { AgeSeconds: { } age } => $"The last good backup is {Span(TimeSpan.FromSeconds(age))} old.",
+            { AgeSeconds: { } age } => $"The last good backup is {Duration(TimeSpan.FromSeconds(age))} old.",
             _ => "There is no backup yet.",
         };
         foreach (string line in ZoneChecks.Summarize(facts).Concat(ObjectChecks.Summarize(facts)))
@@ -105,14 +106,14 @@ internal static class DoctorCommand
             yield return "\nNo findings.";
     }
 
-    private static string[] Hashed(ClusterFacts? facts) =>
-        facts is null ? [] : [.. facts.Answers.Where(answer => answer.Hash is not null).Select(answer => facts.NameOf(answer.Id))];
+    private static string[] HashedMembers(ClusterFacts? facts) =>
+        facts is null ? [] : [.. facts.Answers.Where(response => response.Hash is not null).Select(response => facts.NameOf(response.Id))];
 
     private static IEnumerable<(string Member, string Reason)> NotCompared(ClusterFacts? hashed, ClusterFacts latest) =>
         hashed is null ? [] : HashCoverage.NotCompared(hashed, latest);
 
     private static string[] NotExamined(ClusterFacts facts) =>
-        [.. facts.Members.Where(member => facts.AnswerOf(member.Id) is null).Select(member => member.Name)];
+        [.. facts.Members.Where(member => facts.FactsOf(member.Id) is null).Select(member => member.Name)];
 
     private static JsonArray List(IEnumerable<string> names) => new([.. names.Select(name => JsonValue.Create(name))]);
 }

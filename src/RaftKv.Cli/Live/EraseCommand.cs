@@ -13,12 +13,12 @@ internal static class EraseCommand
     private const string Warning = "All history will be lost, watches that are behind will fail, and files that members have set aside as damaged "
         + "will be deleted. Backups are not deleted.";
 
-    private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
     public static Command Create(ToolOutput output, ClusterOptions options)
     {
-        Option<bool> isSure = ToolOutput.Yes();
-        Option<bool> looks = new("--status") { Description = "show the progress of the last erasure, and start none" };
+        Option<bool> confirmed = ToolOutput.YesOption();
+        Option<bool> statusOnly = new("--status") { Description = "show the progress of the last erasure, and start none" };
         Option<int> wait = new("--wait")
         {
             Description = "how many seconds to wait for the members, which continue afterward",
@@ -29,16 +29,23 @@ internal static class EraseCommand
         {
             Description = "confirm that the files of members that have left are destroyed, and start no erasure: IDs with commas, or all",
         };
-        Command command = new("erase", "remove deleted and overwritten data from the files of all members") { isSure, looks, wait, force, dismiss };
+        Command command = new("erase", "remove deleted and overwritten data from the files of all members")
+        {
+            confirmed,
+            statusOnly,
+            wait,
+            force,
+            dismiss,
+        };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            int seconds = parsed.GetValue(wait) is >= 0 and var given ? given : throw new IOException("--wait takes 0 or more seconds.");
-            JsonObject status = await ((parsed.GetValue(looks), parsed.GetValue(force), parsed.GetValue(dismiss)) switch
+            int seconds = parsed.GetValue(wait) is >= 0 and var value ? value : throw new IOException("--wait takes 0 or more seconds.");
+            JsonObject status = await ((parsed.GetValue(statusOnly), parsed.GetValue(force), parsed.GetValue(dismiss)) switch
             {
                 (true, false, null) => ReadAsync(cluster.GetErasureStatusAsync(cancellationToken)),
-                (false, false, { } members) => DismissAsync(output, cluster, parsed.GetValue(isSure), members, cancellationToken),
+                (false, false, { } members) => DismissAsync(output, cluster, parsed.GetValue(confirmed), members, cancellationToken),
                 (false, var isForced, null) =>
-                    EraseAsync(output, cluster, parsed.GetValue(isSure), isForced, TimeSpan.FromSeconds(seconds), cancellationToken),
+                    EraseAsync(output, cluster, parsed.GetValue(confirmed), isForced, TimeSpan.FromSeconds(seconds), cancellationToken),
                 _ => throw new IOException("Give only one of --status, --force and --dismiss."),
             }).ConfigureAwait(false);
             output.Report(format, status, (string)status[ErasureJson.Summary]!);
@@ -47,15 +54,15 @@ internal static class EraseCommand
     }
 
     private static async Task<JsonObject> EraseAsync(
-        ToolOutput output, IOperatedCluster cluster, bool isSure, bool isForced, TimeSpan patience, CancellationToken cancellationToken)
+        ToolOutput output, IOperatedCluster cluster, bool confirmed, bool isForced, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        output.Confirm(isSure, isForced ? $"{Warning} Revisions that are not backed up yet can never be restored." : Warning);
+        output.Confirm(confirmed, isForced ? $"{Warning} Revisions that are not backed up yet can never be restored." : Warning);
         JsonObject status = await ReadAsync(cluster.EraseAsync(isForced, cancellationToken)).ConfigureAwait(false);
         TimeProvider time = TimeProvider.System;
-        for (long start = time.GetTimestamp(); (bool)status[ErasureJson.Running]! && time.GetElapsedTime(start) < patience;)
+        for (long start = time.GetTimestamp(); (bool)status[ErasureJson.Running]! && time.GetElapsedTime(start) < timeout;)
         {
-            output.Waiting((string?)status[ErasureJson.Pending] ?? "the members are erasing their files");
-            await Task.Delay(PollPause, time, cancellationToken).ConfigureAwait(false);
+            output.ShowWaiting((string?)status[ErasureJson.Pending] ?? "the members are erasing their files");
+            await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
             try
             {
                 status = await ReadAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
@@ -69,7 +76,7 @@ internal static class EraseCommand
     }
 
     private static async Task<JsonObject> DismissAsync(
-        ToolOutput output, IOperatedCluster cluster, bool isSure, string members, CancellationToken cancellationToken)
+        ToolOutput output, IOperatedCluster cluster, bool confirmed, string members, CancellationToken cancellationToken)
     {
         JsonObject status = await ReadAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
         string[] listed = [.. status[ErasureJson.FormerMembers]?.AsArray().Select(static member => (string)member!["id"]!) ?? []];
@@ -78,7 +85,8 @@ internal static class EraseCommand
             throw new IOException($"'{unknown}' is not the ID of a member that has left. Run raftkv erase --status to list them.");
         if (chosen.Length == 0)
             return status;
-        output.Confirm(isSure, $"Erasures will count as complete without these members, so destroy their files first: {string.Join(", ", chosen)}.");
+        output.Confirm(
+            confirmed, $"Erasures will count as complete without these members, so destroy their files first: {string.Join(", ", chosen)}.");
         long[] ids = Array.ConvertAll(chosen, static id => long.Parse(id, CultureInfo.InvariantCulture));
         return await ReadAsync(cluster.DismissAsync(ids, cancellationToken)).ConfigureAwait(false);
     }

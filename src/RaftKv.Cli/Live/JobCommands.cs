@@ -64,7 +64,7 @@ internal static class JobCommands
         ["schedule"] = job.Schedule,
         ["replicas"] = job.Replicas,
         ["replica"] = job.Run?.Replica,
-        ["age"] = job.Run?.Age is { } age ? FindingText.Span(age) : null,
+        ["age"] = job.Run?.Age is { } age ? FindingText.Duration(age) : null,
         ["lastRun"] = $"{job.LastRun?.DueTime:u}",
         ["nextRun"] = $"{job.NextRun:u}",
         ["error"] = job.Problem ?? (job.Failures > 0 ? job.LastFailure?.Error : null),

@@ -11,21 +11,21 @@ namespace RaftKv.Cli.Live;
 internal static class KeyCommands
 {
     // One server response must be able to hold a page of maximum-size values.
-    private const int PageWithValues = 100;
+    private const int PageSizeWithValues = 100;
 
-    private const string NoText = "The value is not text; use --file or -o json.";
+    private const string NotTextMessage = "The value is not text; use --file or -o json.";
 
     public static IReadOnlyList<string> Names { get; } = ["get", "list", "put", "delete"];
 
     public static Command Get(ToolOutput output, ClusterOptions options)
     {
-        (Argument<string> key, Option<bool> isHex, Option<long> revision, Option<bool> isStale) = (Key(), Hex(), Revision(), Serializable());
+        (Argument<string> key, Option<bool> isHex, Option<long> revision, Option<bool> allowStale) = (Key(), Hex(), Revision(), Serializable());
         Option<string?> file = new("--file") { Description = "write the raw value to this file" };
-        Command command = new("get", "read the value of a key; fails if the key does not exist") { key, file, revision, isStale, isHex };
+        Command command = new("get", "read the value of a key; fails if the key does not exist") { key, file, revision, allowStale, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
-            RangeOptions read = new() { Revision = parsed.GetValue(revision), Serializable = parsed.GetValue(isStale) };
+            RangeOptions read = new() { Revision = parsed.GetValue(revision), Serializable = parsed.GetValue(allowStale) };
             KeyValue? found = null;
             await cluster.ReadAsync(KeyRange.Single(name), read, pair => found = pair, cancellationToken).ConfigureAwait(false);
             ReadOnlyMemory<byte> value = found?.Value ?? throw new IOException($"There is no key '{TerminalText.Escape(name)}'.");
@@ -36,20 +36,20 @@ internal static class KeyCommands
             }
             else if (format == "json")
                 output.Write(format, KeyText.Describe(found, hasValue: true));
-            else if (output.IsScreen)
+            else if (output.IsTerminal)
                 output.WriteLine(TerminalText.Escape(value.Span, keepsLines: true));
             else
-                output.WriteRawLine(Utf8.IsValid(value.Span) ? found.ValueText : throw new IOException(NoText));
+                output.WriteRawLine(Utf8.IsValid(value.Span) ? found.ValueText : throw new IOException(NotTextMessage));
         });
     }
 
     public static Command List(ToolOutput output, ClusterOptions options)
     {
-        (Option<bool> isHex, Option<long> revision, Option<bool> isStale) = (Hex(), Revision(), Serializable());
+        (Option<bool> isHex, Option<long> revision, Option<bool> allowStale) = (Hex(), Revision(), Serializable());
         Argument<string> prefix = new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
         Option<bool> hasValues = new("--values") { Description = "print each key with its value, separated by a tab" };
         Option<int> limit = new("--limit") { Description = "the maximum number of keys" };
-        Command command = new("list", "list keys, all at one revision") { prefix, hasValues, limit, revision, isStale, isHex };
+        Command command = new("list", "list keys, all at one revision") { prefix, hasValues, limit, revision, allowStale, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             (bool values, bool hex, bool isJson, bool isFirst) = (parsed.GetValue(hasValues), parsed.GetValue(isHex), format == "json", true);
@@ -58,20 +58,20 @@ internal static class KeyCommands
                 KeysOnly = !values,
                 Limit = parsed.GetValue(limit),
                 Revision = parsed.GetValue(revision),
-                Serializable = parsed.GetValue(isStale),
-                PageSize = values ? PageWithValues : new RangeOptions().PageSize,
+                Serializable = parsed.GetValue(allowStale),
+                PageSize = values ? PageSizeWithValues : new RangeOptions().PageSize,
             };
             // Stream the output, because there may be millions of keys.
-            void Take(KeyValue pair)
+            void PrintPair(KeyValue pair)
             {
                 if (isJson)
                     output.Write((isFirst ? "{\"keys\":[" : ",") + ToolOutput.Json(KeyText.Describe(pair, values)));
                 else
-                    output.WriteLine(Show(pair.Key.Span, hex) + (values ? $"\t{TerminalText.Escape(pair.Value.Span)}" : ""));
+                    output.WriteLine(FormatKey(pair.Key.Span, hex) + (values ? $"\t{TerminalText.Escape(pair.Value.Span)}" : ""));
                 isFirst = false;
             }
             KeyRange range = KeyRange.Prefix(KeyText.Parse(parsed.GetValue(prefix)!, hex));
-            await cluster.ReadAsync(range, read, Take, cancellationToken).ConfigureAwait(false);
+            await cluster.ReadAsync(range, read, PrintPair, cancellationToken).ConfigureAwait(false);
             if (isJson)
                 output.WriteLine(isFirst ? "{\"keys\":[]}" : "]}");
         });
@@ -87,7 +87,7 @@ internal static class KeyCommands
         {
             byte[] value = (parsed.GetValue(text), parsed.GetValue(file)) switch
             {
-                ({ } given, null) => Encoding.UTF8.GetBytes(given),
+                ({ } valueText, null) => Encoding.UTF8.GetBytes(valueText),
                 (null, { } path) => await ReadValueAsync(path, cancellationToken).ConfigureAwait(false),
                 _ => throw new IOException("Specify the value exactly once: either as an argument after the key, or with --file."),
             };
@@ -99,9 +99,9 @@ internal static class KeyCommands
 
     public static Command Delete(ToolOutput output, ClusterOptions options)
     {
-        (Argument<string> key, Option<bool> isHex, Option<bool> isSure) = (Key(), Hex(), ToolOutput.Yes());
+        (Argument<string> key, Option<bool> isHex, Option<bool> confirmed) = (Key(), Hex(), ToolOutput.YesOption());
         Option<bool> isPrefix = new("--prefix") { Description = "delete all keys with this prefix" };
-        Command command = new("delete", "delete a key, or all keys with a prefix") { key, isPrefix, isSure, isHex };
+        Command command = new("delete", "delete a key, or all keys with a prefix") { key, isPrefix, confirmed, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
@@ -109,15 +109,15 @@ internal static class KeyCommands
             if (name.Length == 0)
                 throw new IOException("The key is empty. To delete all keys, delete each of their prefixes.");
             KeyRange range = parsed.GetValue(isPrefix) ? KeyRange.Prefix(name) : KeyRange.Single(name);
-            if (!parsed.GetValue(isSure))
+            if (!parsed.GetValue(confirmed))
             {
                 long count = await cluster.CountAsync(range, cancellationToken).ConfigureAwait(false);
-                string which = range.IsSingle ? "named" : "beginning with";
-                output.Confirm(isSure: false, $"This deletes {Keys(count)} {which} '{TerminalText.Escape(name)}'.");
+                string matchText = range.IsSingle ? "named" : "beginning with";
+                output.Confirm(confirmed: false, $"This deletes {FormatKeyCount(count)} {matchText} '{TerminalText.Escape(name)}'.");
             }
-            DeleteResult done = await cluster.DeleteAsync(range, cancellationToken).ConfigureAwait(false);
-            JsonObject deleted = new() { ["deleted"] = done.Deleted, ["revision"] = done.Revision };
-            output.Report(format, deleted, $"Deleted {Keys(done.Deleted)} at revision {done.Revision}.");
+            DeleteResult result = await cluster.DeleteAsync(range, cancellationToken).ConfigureAwait(false);
+            JsonObject deleted = new() { ["deleted"] = result.Deleted, ["revision"] = result.Revision };
+            output.Report(format, deleted, $"Deleted {FormatKeyCount(result.Deleted)} at revision {result.Revision}.");
         });
     }
 
@@ -136,9 +136,9 @@ internal static class KeyCommands
         return value.ToArray();
     }
 
-    private static string Show(ReadOnlySpan<byte> key, bool isHex) => isHex ? Convert.ToHexStringLower(key) : TerminalText.Escape(key);
+    private static string FormatKey(ReadOnlySpan<byte> key, bool isHex) => isHex ? Convert.ToHexStringLower(key) : TerminalText.Escape(key);
 
-    private static string Keys(long count) => count == 1 ? "1 key" : $"{count} keys";
+    private static string FormatKeyCount(long count) => count == 1 ? "1 key" : $"{count} keys";
 
     private static Argument<string> Key() => new("key") { Description = "the key" };
 

@@ -24,22 +24,22 @@ internal static class KeyText
     /// <summary>Describes a pair as JSON. A key or value that is not UTF-8 is written as <c>keyBase64</c> or <c>valueBase64</c>.</summary>
     public static JsonObject Describe(KeyValue pair, bool hasValue)
     {
-        JsonObject described = [];
-        Add(described, "key", pair.Key.Span);
+        JsonObject json = [];
+        Add(json, "key", pair.Key.Span);
         if (hasValue)
-            Add(described, "value", pair.Value.Span);
-        (described["createRevision"], described["modRevision"], described["version"]) = (pair.CreateRevision, pair.ModRevision, pair.Version);
+            Add(json, "value", pair.Value.Span);
+        (json["createRevision"], json["modRevision"], json["version"]) = (pair.CreateRevision, pair.ModRevision, pair.Version);
         if (pair.Lease != 0)
-            described["lease"] = pair.Lease.ToString("x", CultureInfo.InvariantCulture);
-        return described;
+            json["lease"] = pair.Lease.ToString("x", CultureInfo.InvariantCulture);
+        return json;
     }
 
     /// <summary>Adds bytes as text, or in base64 under a name that ends with <c>Base64</c>.</summary>
-    public static void Add(JsonObject to, string name, ReadOnlySpan<byte> bytes)
+    public static void Add(JsonObject json, string name, ReadOnlySpan<byte> bytes)
     {
         if (Utf8.IsValid(bytes))
-            to[name] = Encoding.UTF8.GetString(bytes);
+            json[name] = Encoding.UTF8.GetString(bytes);
         else
-            to[$"{name}Base64"] = Convert.ToBase64String(bytes);
+            json[$"{name}Base64"] = Convert.ToBase64String(bytes);
     }
 }

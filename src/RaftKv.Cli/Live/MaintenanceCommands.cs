@@ -12,15 +12,15 @@ internal static class MaintenanceCommands
     public static Command Compact(ToolOutput output, ClusterOptions options)
     {
         Argument<long> revision = new("revision") { Description = "the oldest revision that stays readable" };
-        Option<bool> isSure = ToolOutput.Yes();
-        Command command = new("compact", "discard the history before a revision") { revision, isSure };
+        Option<bool> confirmed = ToolOutput.YesOption();
+        Command command = new("compact", "discard the history before a revision") { revision, confirmed };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            long kept = parsed.GetValue(revision) is > 0 and var given ? given : throw new IOException("The revision must be 1 or more.");
-            output.Confirm(parsed.GetValue(isSure),
-                $"All history before revision {kept} will be lost, and watches that are further behind will fail.");
-            await cluster.CompactAsync(kept, cancellationToken).ConfigureAwait(false);
-            output.Report(format, new JsonObject { ["compacted"] = kept }, $"History is kept from revision {kept} on.");
+            long oldestRevision = parsed.GetValue(revision) is > 0 and var value ? value : throw new IOException("The revision must be 1 or more.");
+            output.Confirm(parsed.GetValue(confirmed),
+                $"All history before revision {oldestRevision} will be lost, and watches that are further behind will fail.");
+            await cluster.CompactAsync(oldestRevision, cancellationToken).ConfigureAwait(false);
+            output.Report(format, new JsonObject { ["compacted"] = oldestRevision }, $"History is kept from revision {oldestRevision} on.");
         });
     }
 
@@ -28,17 +28,17 @@ internal static class MaintenanceCommands
         new Command("disarm", "clear all alarms; an alarm is raised again if its cause persists"),
         async (cluster, _, format, cancellationToken) =>
         {
-            IReadOnlyList<string> ended = await cluster.DisarmAsync(cancellationToken).ConfigureAwait(false);
-            output.Write(format, new JsonObject { ["ended"] = new JsonArray([.. ended.Select(alarm => JsonValue.Create(alarm))]) });
+            IReadOnlyList<string> cleared = await cluster.DisarmAsync(cancellationToken).ConfigureAwait(false);
+            output.Write(format, new JsonObject { ["ended"] = new JsonArray([.. cleared.Select(alarm => JsonValue.Create(alarm))]) });
         });
 
     public static Command ActivateFormat(ToolOutput output, ClusterOptions options)
     {
-        Option<bool> isSure = ToolOutput.Yes();
-        Command command = new("activate-format", "applications with ActivatesFormats off: complete an upgrade") { isSure };
+        Option<bool> confirmed = ToolOutput.YesOption();
+        Command command = new("activate-format", "applications with ActivatesFormats off: complete an upgrade") { confirmed };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            output.Confirm(parsed.GetValue(isSure), "Older releases may not be able to open the members afterwards.");
+            output.Confirm(parsed.GetValue(confirmed), "Older releases may not be able to open the members afterwards.");
             await cluster.ChangeMembersAsync(new() { Action = MembershipAction.ActivateFormat }, cancellationToken).ConfigureAwait(false);
             output.Report(format, new JsonObject { ["activated"] = true }, "The newest format is active.");
         });

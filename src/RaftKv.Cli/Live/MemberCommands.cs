@@ -23,11 +23,11 @@ internal static class MemberCommands
 
     public static Command MoveLeader(ToolOutput output, ClusterOptions options)
     {
-        Argument<string> named = Member();
-        Command command = new("move-leader", "transfer leadership to another voter") { named };
+        Argument<string> memberArg = Member();
+        Command command = new("move-leader", "transfer leadership to another voter") { memberArg };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             await cluster.MoveLeaderAsync(member, cancellationToken).ConfigureAwait(false);
             output.Report(format, Describe(member), $"Member {member} leads.");
         });
@@ -62,14 +62,14 @@ internal static class MemberCommands
 
     private static Command Remove(ToolOutput output, ClusterOptions options)
     {
-        (Argument<string> named, Option<bool> isSure) = (Member(), ToolOutput.Yes());
-        Option<bool> insists = new("--force") { Description = "applications: remove it even if the cluster would lose its quorum" };
-        Command command = new("remove", "remove a member permanently") { named, insists, isSure };
+        (Argument<string> memberArg, Option<bool> confirmed) = (Member(), ToolOutput.YesOption());
+        Option<bool> force = new("--force") { Description = "applications: remove it even if the cluster would lose its quorum" };
+        Command command = new("remove", "remove a member permanently") { memberArg, force, confirmed };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
-            output.Confirm(parsed.GetValue(isSure), Leaves(member));
-            MembershipOrder order = new() { Action = MembershipAction.Remove, Member = member.Id, Force = parsed.GetValue(insists) };
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
+            output.Confirm(parsed.GetValue(confirmed), RemovalWarning(member));
+            MembershipOrder order = new() { Action = MembershipAction.Remove, Member = member.Id, Force = parsed.GetValue(force) };
             await cluster.ChangeMembersAsync(order, cancellationToken).ConfigureAwait(false);
             output.Report(format, Describe(member), $"Member {member} was removed.");
         });
@@ -77,12 +77,13 @@ internal static class MemberCommands
 
     private static Command Replace(ToolOutput output, ClusterOptions options)
     {
-        (Argument<string> named, Argument<string> address, Option<long> id, Option<bool> isSure) = (Member(), Address(), NewId(), ToolOutput.Yes());
-        Command command = new("replace", "applications: replace a member with a new one, in one step") { named, address, id, isSure };
+        (Argument<string> memberArg, Argument<string> address, Option<long> id, Option<bool> confirmed) =
+            (Member(), Address(), NewId(), ToolOutput.YesOption());
+        Command command = new("replace", "applications: replace a member with a new one, in one step") { memberArg, address, id, confirmed };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
-            output.Confirm(parsed.GetValue(isSure), Leaves(member));
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
+            output.Confirm(parsed.GetValue(confirmed), RemovalWarning(member));
             MembershipOrder order = new()
             {
                 Action = MembershipAction.Replace,
@@ -96,11 +97,11 @@ internal static class MemberCommands
 
     private static Command Move(ToolOutput output, ClusterOptions options)
     {
-        (Argument<string> named, Argument<string> address) = (Member(), Address());
-        Command command = new("move", "change a member's address") { named, address };
+        (Argument<string> memberArg, Argument<string> address) = (Member(), Address());
+        Command command = new("move", "change a member's address") { memberArg, address };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             MembershipOrder order = new() { Action = MembershipAction.Move, Member = member.Id, Address = parsed.GetValue(address) };
             await cluster.ChangeMembersAsync(order, cancellationToken).ConfigureAwait(false);
             output.Report(format, Describe(member with { Address = order.Address! }), $"Member {member.Name} now has the address {order.Address}.");
@@ -109,11 +110,11 @@ internal static class MemberCommands
 
     private static Command Change(ToolOutput output, ClusterOptions options, Command command, MembershipAction action, string result)
     {
-        Argument<string> named = Member();
-        command.Arguments.Add(named);
+        Argument<string> memberArg = Member();
+        command.Arguments.Add(memberArg);
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             await cluster.ChangeMembersAsync(new() { Action = action, Member = member.Id }, cancellationToken).ConfigureAwait(false);
             output.Report(format, new JsonObject { ["id"] = member.Name, ["address"] = member.Address ?? "" }, $"Member {member} {result}.");
         });
@@ -126,17 +127,17 @@ internal static class MemberCommands
         output.Report(format, added, $"Member {id} at {order.Address} was added.", next);
     }
 
-    private static async Task<ListedMember> FindAsync(IOperatedCluster cluster, string named, CancellationToken cancellationToken)
+    private static async Task<ListedMember> FindAsync(IOperatedCluster cluster, string idOrName, CancellationToken cancellationToken)
     {
         IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-        ListedMember[] found = [.. members.Where(member => member.Name == named)];
-        if (found.Length == 0 && named.Length > 0)
-            found = [.. members.Where(member => member.ServerName == named || (member.Address ?? "").Split(',').Contains(named))];
+        ListedMember[] found = [.. members.Where(member => member.Name == idOrName)];
+        if (found.Length == 0 && idOrName.Length > 0)
+            found = [.. members.Where(member => member.ServerName == idOrName || (member.Address ?? "").Split(',').Contains(idOrName))];
         return found switch
         {
             [var member] => member,
-            [] => throw new IOException($"The cluster has no member '{named}'. Its members are {string.Join(", ", members)}."),
-            _ => throw new IOException($"'{named}' is ambiguous: it may be {string.Join(" or ", found.AsEnumerable())}; specify the member's ID."),
+            [] => throw new IOException($"The cluster has no member '{idOrName}'. Its members are {string.Join(", ", members)}."),
+            _ => throw new IOException($"'{idOrName}' is ambiguous: it may be {string.Join(" or ", found.AsEnumerable())}; specify the member's ID."),
         };
     }
 
@@ -150,7 +151,8 @@ internal static class MemberCommands
             ["zone"] = member.Zone,
         };
 
-    private static string Leaves(ListedMember member) => $"Member {member} will be removed permanently, and its data cannot be used afterward.";
+    private static string RemovalWarning(ListedMember member) =>
+        $"Member {member} will be removed permanently, and its data cannot be used afterward.";
 
     private static Argument<string> Member() => new("member") { Description = "the member's ID, its peer address, or a server's name" };
 

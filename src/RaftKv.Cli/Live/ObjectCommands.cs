@@ -42,12 +42,12 @@ internal static class ObjectCommands
         new Command("list", "show every replica with its version, its last snapshot and its warning or fault"),
         async (cluster, _, format, cancellationToken) =>
         {
-            ClusterFacts facts = (await SurveyAsync(cluster, cancellationToken).ConfigureAwait(false)).Facts;
-            (JsonObject[] rows, int unlisted) = ([.. Rows(facts)], ObjectChecks.Unlisted(facts));
-            string[] silent = [.. facts.Members.Where(member => facts.AnswerOf(member.Id) is null).Select(static member => member.Name)];
+            ClusterFacts facts = (await CollectFactsAsync(cluster, cancellationToken).ConfigureAwait(false)).Facts;
+            (JsonObject[] rows, int unlisted) = ([.. Rows(facts)], ObjectChecks.CountUnlisted(facts));
+            string[] unreachable = [.. facts.Members.Where(member => facts.FactsOf(member.Id) is null).Select(static member => member.Name)];
             if (format == "json")
             {
-                JsonArray missing = new([.. silent.Select(static name => JsonValue.Create(name))]);
+                JsonArray missing = new([.. unreachable.Select(static name => JsonValue.Create(name))]);
                 output.Report(format, new JsonObject { ["objects"] = new JsonArray(rows), ["unlisted"] = unlisted, ["notExamined"] = missing });
                 return;
             }
@@ -57,8 +57,8 @@ internal static class ObjectCommands
                 output.Table(rows, Columns);
             if (unlisted > 0)
                 output.WriteLine($"Not listed: {FindingText.Count(unlisted, "more replica")}.");
-            if (silent.Length > 0)
-                output.WriteLine($"No response from {FindingText.Members(silent)}.");
+            if (unreachable.Length > 0)
+                output.WriteLine($"No response from {FindingText.Members(unreachable)}.");
             foreach (Finding finding in ObjectChecks.Run(facts))
                 output.WriteLine(finding.Text);
         });
@@ -91,13 +91,13 @@ internal static class ObjectCommands
 
     private static Command Skip(ToolOutput output, ClusterOptions options)
     {
-        (Argument<string> name, Option<bool> isSure) = (Name(), ToolOutput.Yes());
+        (Argument<string> name, Option<bool> confirmed) = (Name(), ToolOutput.YesOption());
         Argument<string> position = new("position") { Description = "the command's position from the fault or the log, such as 1042.0" };
-        Command command = new("skip", "discard a command that stops the object") { name, position, isSure };
+        Command command = new("skip", "discard a command that stops the object") { name, position, confirmed };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             OperatorRequest request = new(OperatorRequest.ObjectSkip) { Object = parsed.GetValue(name), Position = parsed.GetValue(position) };
-            output.Confirm(parsed.GetValue(isSure), $"The command at {request.Position} is discarded, even if its caller saw it succeed.");
+            output.Confirm(parsed.GetValue(confirmed), $"The command at {request.Position} is discarded, even if its caller saw it succeed.");
             await RunAsync(cluster, request, cancellationToken).ConfigureAwait(false);
             output.Report(format, new JsonObject { ["skipped"] = request.Position }, $"The command at {request.Position} is skipped.");
         });
@@ -105,13 +105,14 @@ internal static class ObjectCommands
 
     private static Argument<string> Name() => new("name") { Description = "the object's name" };
 
-    private static async Task<(MemberView[] Reached, ClusterFacts Facts)> SurveyAsync(IOperatedCluster cluster, CancellationToken cancellationToken)
+    private static async Task<(MemberStatusRow[] Reached, ClusterFacts Facts)> CollectFactsAsync(
+        IOperatedCluster cluster, CancellationToken cancellationToken)
     {
-        IReadOnlyList<MemberView> members = await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false);
-        MemberView[] reached = [.. members.Where(static member => member.Failure is null).OrderByDescending(static member => member.Leads)];
-        if (reached.Length == 0)
-            throw MemberFailures.Reason(members.Select(static member => member.Failure!));
-        return (reached, ClusterFacts.Parse(await cluster.GetFactsAsync(reached[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
+        IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
+        MemberStatusRow[] reachable = [.. members.Where(static member => member.Failure is null).OrderByDescending(static member => member.IsLeader)];
+        if (reachable.Length == 0)
+            throw MemberFailures.Combine(members.Select(static member => member.Failure!));
+        return (reachable, ClusterFacts.Parse(await cluster.GetFactsAsync(reachable[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
     }
 
     // Prefers a member whose replica is running, and then any member that has the object open.
@@ -119,8 +120,8 @@ internal static class ObjectCommands
     {
         if (cluster is not EmbeddedCluster application)
             throw new IOException("Replicated objects run in an application, not in a server. Name the application's members with --peers.");
-        (MemberView[] reached, ClusterFacts facts) = await SurveyAsync(cluster, cancellationToken).ConfigureAwait(false);
-        MemberView chosen = reached.MaxBy(member => ObjectChecks.Replicas(facts)
+        (MemberStatusRow[] reachable, ClusterFacts facts) = await CollectFactsAsync(cluster, cancellationToken).ConfigureAwait(false);
+        MemberStatusRow chosen = reachable.MaxBy(member => ObjectChecks.Replicas(facts)
             .Where(replica => replica.Member == member.Id && replica.Facts.Name == request.Object)
             .Select(static replica => replica.Facts.Fault is null ? 2 : 1).DefaultIfEmpty().Max())!;
         using MemoryStream text = new();

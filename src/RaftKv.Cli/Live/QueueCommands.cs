@@ -92,7 +92,7 @@ internal static class QueueCommands
         ["status"] = queue.IsPaused ? "paused" : queue.IsUnconsumed ? "unconsumed" : "active",
         ["consumers"] = queue.Consumers,
         ["ready"] = queue.Ready,
-        ["oldest"] = queue is { Ready: > 0, OldestSeconds: { } seconds } ? FindingText.Span(TimeSpan.FromSeconds(seconds)) : null,
+        ["oldest"] = queue is { Ready: > 0, OldestSeconds: { } seconds } ? FindingText.Duration(TimeSpan.FromSeconds(seconds)) : null,
         ["running"] = queue.Running,
         ["hung"] = queue.Hung,
         ["delayed"] = queue.Delayed,
@@ -115,9 +115,9 @@ internal static class QueueCommands
 
     private static JsonObject ToJson(ListedItem item)
     {
-        JsonObject described = JsonSerializer.SerializeToNode(item, WorkJson.Default.ListedItem)!.AsObject();
-        described.Remove("value");
-        KeyText.Add(described, "value", item.Value.Span);
-        return described;
+        JsonObject json = JsonSerializer.SerializeToNode(item, WorkJson.Default.ListedItem)!.AsObject();
+        json.Remove("value");
+        KeyText.Add(json, "value", item.Value.Span);
+        return json;
     }
 }

@@ -13,73 +13,75 @@ internal static class StatusCommand
     private const double Mebibyte = 1024 * 1024;
 
     private static readonly string[] Columns = ["address", "role", "revision", "lag", "term", "MiB", "id", "name", "zone", "errors"];
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(0.25);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
 
     public static Command Create(ToolOutput output, ClusterOptions options)
     {
-        Option<bool> waits = new("--wait") { Description = "wait until all members are reachable, follow the same leader and have caught up" };
+        Option<bool> waitOption = new("--wait") { Description = "wait until all members are reachable, follow the same leader and have caught up" };
         Option<int?> voters = new("--voters") { Description = "like --wait, and also wait until the cluster has this many voters" };
         Option<int> seconds = new("--timeout") { Description = "the maximum time to wait, in seconds", DefaultValueFactory = _ => 60 };
-        Command command = new("status", "show the status of a running cluster; fails if there is no leader") { waits, voters, seconds };
+        Command command = new("status", "show the status of a running cluster; fails if there is no leader") { waitOption, voters, seconds };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (IReadOnlyList<MemberView> members, string? missing) = parsed.GetValue(waits) || parsed.GetValue(voters) is not null
+            (IReadOnlyList<MemberStatusRow> members, string? unmet) = parsed.GetValue(waitOption) || parsed.GetValue(voters) is not null
                 ? await WaitAsync(cluster, parsed.GetValue(voters), parsed.GetValue(seconds), output, cancellationToken).ConfigureAwait(false)
-                : (await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false), null);
+                : (await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false), null);
             if (members.All(member => member.Failure is not null))
-                throw MemberFailures.Reason(members.Select(member => member.Failure!));
-            MemberView best = members.Where(member => member.Failure is null)
-                .MaxBy(member => (member.Leader is not null, member.Term, member.Leads))!;
+                throw MemberFailures.Combine(members.Select(member => member.Failure!));
+            MemberStatusRow best = members.Where(member => member.Failure is null)
+                .MaxBy(member => (member.Leader is not null, member.Term, member.IsLeader))!;
             Write(output, format, best, members);
-            return missing is not null ? throw new IOException($"Timed out after {parsed.GetValue(seconds)} s: {missing}")
+            return unmet is not null ? throw new IOException($"Timed out after {parsed.GetValue(seconds)} s: {unmet}")
                 : best.Leader is null ? 1 : 0;
         });
     }
 
-    private static async Task<(IReadOnlyList<MemberView> Members, string? Missing)> WaitAsync(
+    private static async Task<(IReadOnlyList<MemberStatusRow> Members, string? Missing)> WaitAsync(
         IOperatedCluster cluster, int? voters, int seconds, ToolOutput output, CancellationToken cancellationToken)
     {
-        long since = TimeProvider.System.GetTimestamp();
+        long startedAt = TimeProvider.System.GetTimestamp();
         // Under load, the members are never at the same revision. So wait for a fixed goal: the highest revision at the moment when all were first
         // ready.
-        long? goal = null;
+        long? targetRevision = null;
         while (true)
         {
-            IReadOnlyList<MemberView> members = await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false);
-            string? missing = Missing(members, voters);
-            if (missing is null)
+            IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
+            string? unmet = FindUnmetCondition(members, voters);
+            if (unmet is null)
             {
-                goal ??= members.Max(member => member.Revision);
-                missing = members.FirstOrDefault(member => member.Revision < goal) is { } late ? $"{late.Address} lacks revision {goal}." : null;
+                targetRevision ??= members.Max(member => member.Revision);
+                unmet = members.FirstOrDefault(member => member.Revision < targetRevision) is { } lagging
+                    ? $"{lagging.Address} lacks revision {targetRevision}."
+                    : null;
             }
-            if (missing is null || TimeProvider.System.GetElapsedTime(since).TotalSeconds >= seconds)
-                return (members, missing);
-            output.Waiting(missing);
-            await Task.Delay(LookInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
+            if (unmet is null || TimeProvider.System.GetElapsedTime(startedAt).TotalSeconds >= seconds)
+                return (members, unmet);
+            output.ShowWaiting(unmet);
+            await Task.Delay(PollInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 
     // Describes the first unmet condition. Returns null if all are met.
-    private static string? Missing(IReadOnlyList<MemberView> members, int? wanted)
+    private static string? FindUnmetCondition(IReadOnlyList<MemberStatusRow> members, int? expectedVoters)
     {
-        if (members.FirstOrDefault(member => member.Failure is not null) is { } silent)
-            return silent.Failure!.Message;
-        if (members.FirstOrDefault(member => !member.IsReady || member.Info is null or { Kind: Node.MemberKind.Joining }) is { } late)
-            return $"{late.Address} is not ready. {string.Join(' ', late.Errors)}".TrimEnd();
-        if (members.FirstOrDefault(member => member.Leads) is not { } leader || members.Any(member => member.Leader != leader.Id))
+        if (members.FirstOrDefault(member => member.Failure is not null) is { } unreachable)
+            return unreachable.Failure!.Message;
+        if (members.FirstOrDefault(member => !member.IsReady || member.Info is null or { Kind: Node.MemberKind.Joining }) is { } lagging)
+            return $"{lagging.Address} is not ready. {string.Join(' ', lagging.Errors)}".TrimEnd();
+        if (members.FirstOrDefault(member => member.IsLeader) is not { } leader || members.Any(member => member.Leader != leader.Id))
             return "The members do not follow the same leader.";
         int voters = Voters(members);
-        if (wanted is not null && voters != wanted)
-            return $"{voters} members vote, not {wanted}.";
+        if (expectedVoters is not null && voters != expectedVoters)
+            return $"{voters} members vote, not {expectedVoters}.";
         return leader.FailuresTolerated < (voters - 1) / 2 ? leader.Activity ?? "The leader does not report all voters as healthy yet." : null;
     }
 
-    private static void Write(ToolOutput output, string format, MemberView best, IReadOnlyList<MemberView> members)
+    private static void Write(ToolOutput output, string format, MemberStatusRow best, IReadOnlyList<MemberStatusRow> members)
     {
         int voters = Voters(members);
-        int spare = members.Count(member => member is { Info.Votes: true, IsReady: true }) - (voters / 2) - 1;
+        int spareVoters = members.Count(member => member is { Info.Votes: true, IsReady: true }) - (voters / 2) - 1;
         // Prefer the leader's figure, because the leader may reach members that this tool cannot.
-        int? tolerated = best.Leader is null ? null : best.FailuresTolerated ?? Math.Max(0, spare);
+        int? tolerated = best.Leader is null ? null : best.FailuresTolerated ?? Math.Max(0, spareVoters);
         JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(member => Describe(member, format))];
         if (format == "json")
         {
@@ -99,7 +101,7 @@ internal static class StatusCommand
         output.Table(rows, Columns);
     }
 
-    private static JsonObject Describe(MemberView member, string format)
+    private static JsonObject Describe(MemberStatusRow member, string format)
     {
         bool isJson = format == "json";
         IReadOnlyList<string> errors = member.Failure is { } failure ? [failure.Message] : member.Errors;
@@ -123,5 +125,5 @@ internal static class StatusCommand
         return row;
     }
 
-    private static int Voters(IReadOnlyList<MemberView> members) => members.Count(member => member.Info is { Votes: true });
+    private static int Voters(IReadOnlyList<MemberStatusRow> members) => members.Count(member => member.Info is { Votes: true });
 }

@@ -8,7 +8,7 @@ namespace RaftKv.Cli.Live;
 /// <summary><c>raftkv top</c>: shows the members' activity, refreshed every second.</summary>
 internal static class TopCommand
 {
-    private const string Clear = "\u001b[H\u001b[J";
+    private const string ClearScreen = "\u001b[H\u001b[J";
     private const double Mebibyte = 1024 * 1024;
 
     private static readonly string[] Columns = ["endpoint", "id", "role", "term", "applied", "revision", "writes/s", "MiB", "errors"];
@@ -20,33 +20,33 @@ internal static class TopCommand
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             using PeriodicTimer timer = new(TimeSpan.FromSeconds(1), TimeProvider.System);
-            (IReadOnlyList<MemberView> before, long since) = ([], 0);
+            (IReadOnlyList<MemberStatusRow> previous, long previousPollAt) = ([], 0);
             bool isLast = parsed.GetValue(once);
             do
             {
-                long asked = TimeProvider.System.GetTimestamp();
-                IReadOnlyList<MemberView> members = await cluster.PollAsync(cancellationToken).ConfigureAwait(false);
+                long polledAt = TimeProvider.System.GetTimestamp();
+                IReadOnlyList<MemberStatusRow> members = await cluster.PollAsync(cancellationToken).ConfigureAwait(false);
                 // Measure the interval, because an unreachable member makes a round take longer than a second.
-                double seconds = TimeProvider.System.GetElapsedTime(since, asked).TotalSeconds;
-                JsonObject[] rows = [.. members.Select(member => Describe(member, before, seconds))];
-                (before, since) = (members, asked);
+                double seconds = TimeProvider.System.GetElapsedTime(previousPollAt, polledAt).TotalSeconds;
+                JsonObject[] rows = [.. members.Select(member => Describe(member, previous, seconds))];
+                (previous, previousPollAt) = (members, polledAt);
                 if (format == "json")
                 {
                     output.Write(format, new JsonObject { ["members"] = new JsonArray(rows) });
                     continue;
                 }
-                output.Write(!isLast && output.IsScreen ? Clear : "");
+                output.Write(!isLast && output.IsTerminal ? ClearScreen : "");
                 output.Table(rows, Columns, showsEmpty: true);
             }
             while (!isLast && await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false));
         });
     }
 
-    private static JsonObject Describe(MemberView member, IReadOnlyList<MemberView> before, double seconds)
+    private static JsonObject Describe(MemberStatusRow member, IReadOnlyList<MemberStatusRow> previous, double seconds)
     {
         if (member.Failure is { } failure)
             return new JsonObject { ["endpoint"] = member.Address, ["errors"] = failure.Message };
-        MemberView? last = before.FirstOrDefault(other => other.Failure is null && other.Id == member.Id);
+        MemberStatusRow? last = previous.FirstOrDefault(other => other.Failure is null && other.Id == member.Id);
         return new JsonObject
         {
             ["endpoint"] = member.Address,

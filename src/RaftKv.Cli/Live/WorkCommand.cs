@@ -18,17 +18,17 @@ internal sealed record WorkCommand(string Name, string Operation, string Descrip
     {
         Argument<string> name = new("name") { Description = "the name, as the command list shows it" };
         Argument<string> id = new("id") { Description = "the item's ID" };
-        Option<bool> isSure = ToolOutput.Yes();
+        Option<bool> confirmed = ToolOutput.YesOption();
         bool hasId = Operation is WorkOperations.ItemRetry or WorkOperations.ItemDelete;
         Command command = new(Name, Description) { name };
         if (hasId)
             command.Add(id);
         if (Warning is not null)
-            command.Add(isSure);
+            command.Add(confirmed);
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             if (Warning is not null)
-                output.Confirm(parsed.GetValue(isSure), Warning);
+                output.Confirm(parsed.GetValue(confirmed), Warning);
             OperatorRequest request = new(Operation) { Name = parsed.GetValue(name), Id = hasId ? parsed.GetValue(id) : null };
             WorkChange change = (await cluster.OperateWorkAsync(request, cancellationToken).ConfigureAwait(false)).Change!;
             string[] lines = change.Notice is null ? [change.Text] : [change.Text, $"Warning: {change.Notice}"];

@@ -7,10 +7,10 @@ using Microsoft.Extensions.Logging;
 namespace RaftKv.Cli.Logs;
 
 /// <summary>Writes the log in etcd's formats: one JSON object per line, or tab-separated fields for the console.</summary>
-internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs, TextWriter errors) : IDisposable
+internal sealed class JsonLog(LogLevel minLevel, IReadOnlyList<TextWriter> outputs, TextWriter errors) : IDisposable
 {
     // Relaxed escaping keeps the log readable. It is never embedded in HTML.
-    private static readonly JsonWriterOptions Plain = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    private static readonly JsonWriterOptions WriterOptions = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     private readonly Lock _lock = new();
     private readonly HashSet<TextWriter> _failing = [];
@@ -22,9 +22,9 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
     public IReadOnlyList<TextWriter> Files { get; init; } = [];
 
     /// <summary>Converts the node IDs in messages to etcd member IDs.</summary>
-    public MemberIdRewriter Numbers { get; } = new();
+    public MemberIdRewriter MemberIds { get; } = new();
 
-    public bool IsEnabled(LogLevel level) => level >= least && level != LogLevel.None;
+    public bool IsEnabled(LogLevel level) => level >= minLevel && level != LogLevel.None;
 
     public void Info(string message, params ReadOnlySpan<(string Name, object? Value)> fields) =>
         Write(LogLevel.Information, "raftkv", message, fields);
@@ -36,29 +36,29 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
         Write(LogLevel.Critical, "raftkv", message, fields);
 
     /// <summary>Logs why the process exits. The level is raised if necessary, so that the reason is never filtered out.</summary>
-    public void Exit(LogLevel level, string message, params ReadOnlySpan<(string Name, object? Value)> fields) =>
-        Write(level > least ? level : least, "raftkv", message, fields);
+    public void LogExit(LogLevel level, string message, params ReadOnlySpan<(string Name, object? Value)> fields) =>
+        Write(level > minLevel ? level : minLevel, "raftkv", message, fields);
 
     public void Write(
         LogLevel level, string caller, string message, ReadOnlySpan<(string Name, object? Value)> fields, DateTimeOffset? time = null)
     {
         if (!IsEnabled(level))
             return;
-        string at = (time ?? TimeProvider.System.GetUtcNow()).ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
+        string timestamp = (time ?? TimeProvider.System.GetUtcNow()).ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
         // Do not rewrite audit messages: a key in them must be logged unchanged, even if it contains a node ID.
-        Func<string, string> rewrite = caller == Audit.AuditTrail.Category ? static text => text : Numbers.Rewrite;
+        Func<string, string> rewrite = caller == Audit.AuditTrail.Category ? static text => text : MemberIds.Rewrite;
         message = rewrite(message);
         // The console format writes the message without quotes, but still escapes control characters.
         string line = IsForConsole
-            ? $"{at}\t{NameOf(level)}\t{caller}\t{JsonEncodedText.Encode(message, Plain.Encoder)}"
+            ? $"{timestamp}\t{NameOf(level)}\t{caller}\t{JsonEncodedText.Encode(message, WriterOptions.Encoder)}"
                 + (fields.IsEmpty ? "" : "\t" + Json(fields, rewrite))
-            : Json([("level", NameOf(level)), ("ts", at), ("caller", caller), ("msg", message), .. fields], rewrite);
-        ToEach(output => output.WriteLine(line));
+            : Json([("level", NameOf(level)), ("ts", timestamp), ("caller", caller), ("msg", message), .. fields], rewrite);
+        ForEachOutput(output => output.WriteLine(line));
     }
 
     public void Dispose()
     {
-        ToEach(output => (Files.Contains(output) ? output.Dispose : (Action)output.Flush)());
+        ForEachOutput(output => (Files.Contains(output) ? output.Dispose : (Action)output.Flush)());
         lock (_lock)
             outputs = [.. outputs.Except(Files)];
     }
@@ -66,7 +66,7 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
     private static string Json(ReadOnlySpan<(string Name, object? Value)> fields, Func<string, string> rewrite)
     {
         using MemoryStream buffer = new();
-        using (Utf8JsonWriter json = new(buffer, Plain))
+        using (Utf8JsonWriter json = new(buffer, WriterOptions))
         {
             json.WriteStartObject();
             foreach ((string name, object? value) in fields)
@@ -77,22 +77,22 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
     }
 
     // A write error drops the line but never stops the member. With a full disk, the member must keep serving so that space can be freed.
-    private void ToEach(Action<TextWriter> write)
+    private void ForEachOutput(Action<TextWriter> write)
     {
         lock (_lock)
         {
             foreach (TextWriter output in outputs)
             {
-                if (Try(write, output) is not { } failure)
+                if (TryWrite(write, output) is not { } failure)
                     _failing.Remove(output);
                 else if (_failing.Add(output))
-                    Try(other => other.WriteLine($"the log cannot be written, so lines are being dropped: {failure}"), errors);
+                    TryWrite(other => other.WriteLine($"the log cannot be written, so lines are being dropped: {failure}"), errors);
             }
         }
     }
 
     // Returns the error message, or null on success.
-    private static string? Try(Action<TextWriter> write, TextWriter output)
+    private static string? TryWrite(Action<TextWriter> write, TextWriter output)
     {
         try
         {

@@ -16,12 +16,12 @@ internal sealed record LibraryEvent(DateTimeOffset Time, LogLevel Level, string 
     private const int Compacted = 62;
 
     /// <summary>The node IDs in the message's fields.</summary>
-    public IEnumerable<NodeId> Nodes => Fields.Select(named => named.Value).OfType<NodeId>();
+    public IEnumerable<NodeId> Nodes => Fields.Select(pair => pair.Value).OfType<NodeId>();
 
     /// <summary>Whether the text may mention new members that are not in the fields.</summary>
-    public bool TellsMembers => Id == MembersChanged && Nodes.Any();
+    public bool MayMentionNewMembers => Id == MembersChanged && Nodes.Any();
 
-    private object? this[string name] => Array.Find(Fields, named => named.Name == name).Value;
+    private object? this[string name] => Array.Find(Fields, pair => pair.Name == name).Value;
 
     /// <summary>Writes the message, followed by the equivalent etcd log lines that scripts and tests wait for.</summary>
     public void WriteTo(JsonLog log)
@@ -29,32 +29,32 @@ internal sealed record LibraryEvent(DateTimeOffset Time, LogLevel Level, string 
         log.Write(Level, Category, Text, Fields, Time);
         if (!Category.StartsWith("RaftKv", StringComparison.Ordinal) || this["node"] is not NodeId node)
             return;
-        void Tell(string message, params ReadOnlySpan<(string, object?)> fields) =>
+        void WriteEtcdLine(string message, params ReadOnlySpan<(string, object?)> fields) =>
             log.Write(Level < LogLevel.Information ? LogLevel.Information : Level, "raftkv", message, [("local-member-id", node), .. fields], Time);
         switch (Id)
         {
             case RoleChanged when this["role"] is Role.Leader:
-                Tell($"{node} became leader at term {this["term"]}");
-                Tell($"raft.node: {node} elected leader {node} at term {this["term"]}");
+                WriteEtcdLine($"{node} became leader at term {this["term"]}");
+                WriteEtcdLine($"raft.node: {node} elected leader {node} at term {this["term"]}");
                 break;
             case LeaderKnown when !node.Equals(this["leader"]):
-                Tell($"raft.node: {node} elected leader {this["leader"]} at term {this["term"]}");
+                WriteEtcdLine($"raft.node: {node} elected leader {this["leader"]} at term {this["term"]}");
                 break;
             case LeaderUnknown:
-                Tell($"raft.node: {node} lost leader at term {this["term"]}");
+                WriteEtcdLine($"raft.node: {node} lost leader at term {this["term"]}");
                 break;
             case PeerConnected:
-                Tell("peer became active", ("peer-id", this["peer"]));
-                Tell("established TCP streaming connection with remote peer", ("remote-peer-id", this["peer"]));
+                WriteEtcdLine("peer became active", ("peer-id", this["peer"]));
+                WriteEtcdLine("established TCP streaming connection with remote peer", ("remote-peer-id", this["peer"]));
                 break;
             case PeerLost:
-                Tell("peer became inactive (message send to peer failed)", ("peer-id", this["peer"]));
+                WriteEtcdLine("peer became inactive (message send to peer failed)", ("peer-id", this["peer"]));
                 break;
             case AlarmRaised:
-                Tell("alarm raised", ("alarm", this["alarm"]?.ToString()?.ToUpperInvariant()));
+                WriteEtcdLine("alarm raised", ("alarm", this["alarm"]?.ToString()?.ToUpperInvariant()));
                 break;
             case Compacted:
-                Tell("finished scheduled compaction", ("compact-revision", this["revision"]));
+                WriteEtcdLine("finished scheduled compaction", ("compact-revision", this["revision"]));
                 break;
         }
     }

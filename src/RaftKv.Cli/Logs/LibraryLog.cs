@@ -10,28 +10,28 @@ namespace RaftKv.Cli.Logs;
 /// </summary>
 internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvider
 {
-    private const int WaitingMax = 1000;
+    private const int QueuedMax = 1000;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LookupInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _lock = new();
 
     // When the queue is full, the oldest messages are written with the IDs known so far.
-    private readonly Queue<LibraryEvent> _waiting = [];
+    private readonly Queue<LibraryEvent> _queue = [];
     private KeyValueStore? _store;
-    private bool _isAsking;
-    private DateTimeOffset _askedAt;
+    private bool _isLookingUp;
+    private DateTimeOffset _lastLookupAt;
 
     /// <summary>Starts using a store to look up member IDs.</summary>
-    public Task FollowAsync(KeyValueStore store)
+    public Task AttachAsync(KeyValueStore store)
     {
         Volatile.Write(ref _store, store);
-        return LearnAsync();
+        return LoadMemberIdsAsync();
     }
 
     /// <summary>Reads the etcd member IDs from the store.</summary>
-    public async Task LearnAsync()
+    public async Task LoadMemberIdsAsync()
     {
         if (Volatile.Read(ref _store) is not { } store)
             return;
@@ -39,7 +39,7 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
         try
         {
             foreach (EtcdMember member in await store.ListEtcdMembersAsync().ConfigureAwait(false))
-                log.Numbers.Learn(member.Id);
+                log.MemberIds.Register(member.Id);
         }
         catch (RaftKvException)
         {
@@ -47,7 +47,7 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
         }
         lock (_lock)
         {
-            _askedAt = now;
+            _lastLookupAt = now;
             Write(static _ => false);
         }
     }
@@ -65,30 +65,30 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
     private bool IsEnabled(string category, LogLevel level) =>
         log.IsEnabled(level == LogLevel.Debug && category == typeof(KeyValueStore).FullName && !log.IsEnabled(level) ? LogLevel.Information : level);
 
-    private void Take(LogLevel level, string category, int id, string text, (string, object?)[] fields)
+    private void Enqueue(LogLevel level, string category, int id, string text, (string, object?)[] fields)
     {
         lock (_lock)
         {
-            _waiting.Enqueue(new LibraryEvent(time.GetUtcNow(), level, category, id, text, fields));
-            Write(_ => _waiting.Count > WaitingMax);
-            if (_waiting.Count == 0 || _isAsking)
+            _queue.Enqueue(new LibraryEvent(time.GetUtcNow(), level, category, id, text, fields));
+            Write(_ => _queue.Count > QueuedMax);
+            if (_queue.Count == 0 || _isLookingUp)
                 return;
-            _isAsking = true;
+            _isLookingUp = true;
         }
-        _ = Task.Run(AskAsync);
+        _ = Task.Run(LookupLoopAsync);
     }
 
-    private async Task AskAsync()
+    private async Task LookupLoopAsync()
     {
-        using PeriodicTimer timer = new(LookInterval, time);
+        using PeriodicTimer timer = new(LookupInterval, time);
         do
         {
-            await LearnAsync().ConfigureAwait(false);
+            await LoadMemberIdsAsync().ConfigureAwait(false);
             lock (_lock)
             {
-                Write(first => (time.GetUtcNow() - first.Time).Duration() > Patience);
-                _isAsking = _waiting.Count > 0;
-                if (!_isAsking)
+                Write(first => (time.GetUtcNow() - first.Time).Duration() > LookupTimeout);
+                _isLookingUp = _queue.Count > 0;
+                if (!_isLookingUp)
                     return;
             }
         }
@@ -97,15 +97,16 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
 
     // Whether all IDs in a message are known. A membership change waits for one more lookup, because a new member is recorded only just before it is
     // added.
-    private bool IsClear(LibraryEvent told) => told.Nodes.All(log.Numbers.Knows) && (!told.TellsMembers || _askedAt - told.Time >= LookInterval);
+    private bool AreIdsKnown(LibraryEvent logEvent) =>
+        logEvent.Nodes.All(log.MemberIds.Contains) && (!logEvent.MayMentionNewMembers || _lastLookupAt - logEvent.Time >= LookupInterval);
 
     private void Write(Func<LibraryEvent, bool> isDue)
     {
-        while (_waiting.TryPeek(out LibraryEvent? first) && (IsClear(first) || isDue(first)))
+        while (_queue.TryPeek(out LibraryEvent? first) && (AreIdsKnown(first) || isDue(first)))
         {
             foreach (NodeId node in first.Nodes)
-                log.Numbers.Assume(node);
-            _waiting.Dequeue().WriteTo(log);
+                log.MemberIds.RegisterFallback(node);
+            _queue.Dequeue().WriteTo(log);
         }
     }
 
@@ -129,11 +130,11 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
                 .Where(field => field.Key != Template).Select(field => (Name(field.Key), field.Value));
             if (exception is not null)
                 fields = fields.Append(("error", exception.ToString()));
-            library.Take(logLevel, category, eventId.Id, formatter(state, exception), [.. fields]);
+            library.Enqueue(logLevel, category, eventId.Id, formatter(state, exception), [.. fields]);
         }
 
         // Converts a name to etcd's field style, such as expected-duration.
         private static string Name(string argument) => string.Concat(
-            argument.Select((letter, at) => char.IsUpper(letter) ? (at == 0 ? "" : "-") + char.ToLowerInvariant(letter) : $"{letter}"));
+            argument.Select((letter, index) => char.IsUpper(letter) ? (index == 0 ? "" : "-") + char.ToLowerInvariant(letter) : $"{letter}"));
     }
 }

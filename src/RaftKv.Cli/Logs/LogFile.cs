@@ -9,14 +9,14 @@ namespace RaftKv.Cli.Logs;
 /// </summary>
 internal sealed class LogFile : TextWriter
 {
-    private const string Stamp = "yyyy-MM-dd'T'HH-mm-ss.fff";
-    private const string Packed = ".gz";
+    private const string TimestampFormat = "yyyy-MM-dd'T'HH-mm-ss.fff";
+    private const string GzipExtension = ".gz";
 
     private readonly string _path;
     private readonly LogRotation? _rotation;
     private readonly TimeProvider _time;
     private FileStream? _file;
-    private Task _tidying = Task.CompletedTask;
+    private Task _cleanup = Task.CompletedTask;
 
     /// <exception cref="IOException">The file cannot be opened.</exception>
     public LogFile(string path, LogRotation? rotation, TimeProvider time)
@@ -48,9 +48,9 @@ internal sealed class LogFile : TextWriter
             _file.Seek(0, SeekOrigin.End);
         _file.Write(bytes);
         // Report a failed cleanup once, as a write error.
-        if (_tidying.Exception?.InnerException is { } failure)
+        if (_cleanup.Exception?.InnerException is { } failure)
         {
-            _tidying = Task.CompletedTask;
+            _cleanup = Task.CompletedTask;
             throw new IOException($"rotated files of {_path} could not be compressed or removed: {failure.Message}", failure);
         }
     }
@@ -60,7 +60,7 @@ internal sealed class LogFile : TextWriter
         if (disposing)
         {
             _file?.Dispose();
-            _tidying.GetAwaiter().GetResult();
+            _cleanup.GetAwaiter().GetResult();
         }
         base.Dispose(disposing);
     }
@@ -73,42 +73,44 @@ internal sealed class LogFile : TextWriter
     {
         _file!.Dispose();
         _file = null;
-        BusyFiles.Move(_path, Stem + Now.ToString(Stamp, CultureInfo.InvariantCulture) + Path.GetExtension(_path));
+        BusyFiles.Move(_path, Stem + Now.ToString(TimestampFormat, CultureInfo.InvariantCulture) + Path.GetExtension(_path));
         // Compression takes seconds, so it runs in the background. The caller may be the thread that sends heartbeats.
-        _tidying = _tidying.ContinueWith(_ => Tidy(), default, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
+        _cleanup = _cleanup.ContinueWith(_ => CleanUpRotatedFiles(), default, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
     }
 
-    private void Tidy()
+    private void CleanUpRotatedFiles()
     {
-        int kept = 0;
-        foreach ((string path, DateTime? at) in Directory.GetFiles(Path.GetDirectoryName(_path)!).Select(path => (path, At: SetAsideAt(path)))
+        int keptCount = 0;
+        foreach ((string path, DateTime? rotatedAt) in Directory.GetFiles(Path.GetDirectoryName(_path)!).Select(
+            path => (path, At: ParseRotationTime(path)))
             .Where(file => file.At is not null).OrderByDescending(file => file.At).ThenBy(file => file.path.Length))
         {
-            bool isPacked = path.EndsWith(Packed, StringComparison.Ordinal);
-            bool isOld = _rotation!.DaysMax > 0 && (Now - at!.Value).TotalDays > _rotation.DaysMax;
-            if (isOld || (_rotation.FilesMax > 0 && ++kept > _rotation.FilesMax))
+            bool isCompressed = path.EndsWith(GzipExtension, StringComparison.Ordinal);
+            bool isOld = _rotation!.DaysMax > 0 && (Now - rotatedAt!.Value).TotalDays > _rotation.DaysMax;
+            if (isOld || (_rotation.FilesMax > 0 && ++keptCount > _rotation.FilesMax))
                 BusyFiles.Delete(path);
-            else if (_rotation.Compresses && !isPacked)
-                Pack(path);
+            else if (_rotation.Compresses && !isCompressed)
+                Compress(path);
         }
     }
 
     // Returns the rotation time from a file's name, or null if the file is not one of this log's rotated files.
-    private DateTime? SetAsideAt(string path)
+    private DateTime? ParseRotationTime(string path)
     {
-        string name = path.EndsWith(Packed, StringComparison.Ordinal) ? path[..^Packed.Length] : path;
-        string ending = Path.GetExtension(_path);
-        return name.StartsWith(Stem, StringComparison.Ordinal) && name[Stem.Length..].EndsWith(ending, StringComparison.Ordinal)
-            && DateTime.TryParseExact(name[Stem.Length..^ending.Length], Stamp, CultureInfo.InvariantCulture, default, out DateTime at)
-            ? at
+        string name = path.EndsWith(GzipExtension, StringComparison.Ordinal) ? path[..^GzipExtension.Length] : path;
+        string extension = Path.GetExtension(_path);
+        return name.StartsWith(Stem, StringComparison.Ordinal) && name[Stem.Length..].EndsWith(extension, StringComparison.Ordinal)
+            && DateTime.TryParseExact(
+                name[Stem.Length..^extension.Length], TimestampFormat, CultureInfo.InvariantCulture, default, out DateTime rotatedAt)
+            ? rotatedAt
             : null;
     }
 
-    private static void Pack(string path)
+    private static void Compress(string path)
     {
         using (FileStream plain = File.OpenRead(path))
-        using (GZipStream packed = new(PrivateFiles.Create(path + Packed), CompressionLevel.Fastest))
-            plain.CopyTo(packed);
+        using (GZipStream compressed = new(PrivateFiles.Create(path + GzipExtension), CompressionLevel.Fastest))
+            plain.CopyTo(compressed);
         BusyFiles.Delete(path);
     }
 }

@@ -6,10 +6,10 @@ namespace RaftKv.Cli.Logs;
 /// <summary>Opens the log outputs that the flags specify.</summary>
 internal static class LogOutputs
 {
-    public static JsonLog Open(FlagValues values, Surroundings around)
+    public static JsonLog Open(FlagValues values, Surroundings environment)
     {
         string level = values.Text("log-level").ToLowerInvariant();
-        LogLevel least = level switch
+        LogLevel minLevel = level switch
         {
             "debug" => LogLevel.Debug,
             "info" or "" => LogLevel.Information,
@@ -22,27 +22,28 @@ internal static class LogOutputs
         if (format is not ("json" or "console" or ""))
             throw new SettingsException($"unknown log format: {format}, supported values json, console");
         string[] names = values.List("log-outputs") is { Length: > 0 } listed ? [.. listed.Distinct()] : ["default"];
-        string[] paths = [.. names.Where(name => Stream(name, around) is null)];
+        string[] paths = [.. names.Where(name => Stream(name, environment) is null)];
         LogRotation? rotation = values.Switch("enable-log-rotation") ? LogRotation.Read(values.Text("log-rotation-config-json")) : null;
         TextWriter[] files = [.. paths.Select(path => OpenFile(path, rotation))];
-        return new JsonLog(least, [.. files, .. names.Select(name => Stream(name, around)).OfType<TextWriter>().Distinct()], around.Errors)
+        return new JsonLog(
+            minLevel, [.. files, .. names.Select(name => Stream(name, environment)).OfType<TextWriter>().Distinct()], environment.Errors)
         {
             IsForConsole = format == "console",
             Files = files,
         };
     }
 
-    private static TextWriter? Stream(string name, Surroundings around) => name switch
+    private static TextWriter? Stream(string name, Surroundings environment) => name switch
     {
-        "default" or "stderr" or "systemd/journal" => around.Errors,
-        "stdout" => around.Output,
+        "default" or "stderr" or "systemd/journal" => environment.Errors,
+        "stdout" => environment.Output,
         _ => null,
     };
 
     private static LogFile OpenFile(string path, LogRotation? rotation)
     {
-        if (PathText.MistakeUnlessPresent("--log-outputs", path) is { } mistake)
-            throw new SettingsException(mistake);
+        if (PathText.FindErrorUnlessExists("--log-outputs", path) is { } error)
+            throw new SettingsException(error);
         try
         {
             return new LogFile(path, rotation, TimeProvider.System);

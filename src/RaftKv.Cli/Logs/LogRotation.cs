@@ -19,11 +19,11 @@ internal sealed record LogRotation(long BytesMax, int DaysMax, int FilesMax, boo
         try
         {
             using JsonDocument document = JsonDocument.Parse(json);
-            Dictionary<string, JsonElement> given = new(StringComparer.OrdinalIgnoreCase);
+            Dictionary<string, JsonElement> settings = new(StringComparer.OrdinalIgnoreCase);
             foreach (JsonProperty setting in document.RootElement.EnumerateObject().Where(setting => setting.Value.ValueKind != JsonValueKind.Null))
-                given[setting.Name] = setting.Value;
-            int Number(string name) => given.TryGetValue(name, out JsonElement value) ? Math.Max(0, value.GetInt32()) : 0;
-            bool Switch(string name) => given.TryGetValue(name, out JsonElement value) && value.GetBoolean();
+                settings[setting.Name] = setting.Value;
+            int Number(string name) => settings.TryGetValue(name, out JsonElement value) ? Math.Max(0, value.GetInt32()) : 0;
+            bool Switch(string name) => settings.TryGetValue(name, out JsonElement value) && value.GetBoolean();
             long mebibytes = Number("maxsize") is > 0 and var size ? size : MebibytesDefault;
             return new LogRotation(mebibytes << 20, Number("maxage"), Number("maxbackups"), Switch("localtime"), Switch("compress"));
         }

@@ -12,21 +12,21 @@ namespace RaftKv.Cli.Logs;
 internal sealed class MemberIdRewriter
 {
     // Shorter numbers are ambiguous, and only about one member in a million has such a short ID.
-    private static readonly Regex Long = new(@"\b[0-9]{13,19}\b", RegexOptions.CultureInvariant);
+    private static readonly Regex LongNumberPattern = new(@"\b[0-9]{13,19}\b", RegexOptions.CultureInvariant);
 
-    private readonly ConcurrentDictionary<long, ulong> _known = [];
+    private readonly ConcurrentDictionary<long, ulong> _etcdIds = [];
 
-    public void Learn(ulong member) => _known[EtcdIds.Node(member).Value] = member;
+    public void Register(ulong member) => _etcdIds[EtcdIds.Node(member).Value] = member;
 
     /// <summary>Uses the node ID as the etcd ID until the real one is known.</summary>
-    public void Assume(NodeId node) => _known.TryAdd(node.Value, (ulong)node.Value);
+    public void RegisterFallback(NodeId node) => _etcdIds.TryAdd(node.Value, (ulong)node.Value);
 
-    public bool Knows(NodeId node) => _known.ContainsKey(node.Value);
+    public bool Contains(NodeId node) => _etcdIds.ContainsKey(node.Value);
 
-    public string Of(NodeId node) => _known.GetValueOrDefault(node.Value, (ulong)node.Value).ToString("x", CultureInfo.InvariantCulture);
+    public string Format(NodeId node) => _etcdIds.GetValueOrDefault(node.Value, (ulong)node.Value).ToString("x", CultureInfo.InvariantCulture);
 
-    public string Rewrite(string text) => _known.IsEmpty ? text : Long.Replace(text, number =>
-        long.TryParse(number.ValueSpan, CultureInfo.InvariantCulture, out long node) && _known.ContainsKey(node)
-            ? Of(new NodeId(node))
+    public string Rewrite(string text) => _etcdIds.IsEmpty ? text : LongNumberPattern.Replace(text, number =>
+        long.TryParse(number.ValueSpan, CultureInfo.InvariantCulture, out long node) && _etcdIds.ContainsKey(node)
+            ? Format(new NodeId(node))
             : number.Value);
 }

@@ -16,7 +16,7 @@ internal static class CheckCommand
     {
         Option<string> directory = MemberFiles.Option();
         Option<string?> logs = LogFolder.Option();
-        Option<string> format = ToolOutput.Format();
+        Option<string> format = ToolOutput.FormatOption();
         Command command = new("check", "check the files of a stopped member for damage") { directory, logs, format };
         command.SetAction(parsed =>
         {

@@ -23,34 +23,34 @@ internal static class ForceNewClusterCommand
         {
             Description = "applications: the ClusterId of the new cluster; start the member with it afterward",
         };
-        Option<bool> isSure = ToolOutput.Yes();
-        Option<string> format = ToolOutput.Format();
+        Option<bool> confirmed = ToolOutput.YesOption();
+        Option<string> format = ToolOutput.FormatOption();
         Command command = new("force-new-cluster", "turn one survivor into a new cluster, after the quorum is permanently lost")
         {
-            directory, logs, name, isSure, format,
+            directory, logs, name, confirmed, format,
         };
         command.SetAction(parsed =>
         {
             (string data, string? cluster) = (parsed.GetValue(directory)!, parsed.GetValue(name));
             string store = MemberFiles.Find(data);
             MemberIdentity? server = store == data ? null : MemberIdentityFile.Read(data);
-            Require(data, store, server, cluster);
+            ValidateArguments(data, store, server, cluster);
             string log = LogFolder.Find(store, parsed.GetValue(logs)) ?? throw new IOException(
                 $"The member in {data} uses a custom log store, so the application must call StoreRecovery.ForceNewCluster itself.");
-            output.Confirm(parsed.GetValue(isSure), Warning);
-            JsonObject done = server is null
+            output.Confirm(parsed.GetValue(confirmed), Warning);
+            JsonObject result = server is null
                 ? Describe(StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = store, LogDirectory = log }, cluster!))
                 : new JsonObject
                 {
-                    ["member"] = $"{IdentityResolver.Force(data, log, server).NodeId:x}",
+                    ["member"] = $"{IdentityResolver.ForceNewCluster(data, log, server).NodeId:x}",
                     ["next"] = "start it with its flags as before",
                 };
-            output.Write(parsed.GetValue(format)!, done);
+            output.Write(parsed.GetValue(format)!, result);
         });
         return command;
     }
 
-    private static void Require(string data, string store, MemberIdentity? server, string? cluster)
+    private static void ValidateArguments(string data, string store, MemberIdentity? server, string? cluster)
     {
         if (server is null && File.Exists(Path.Combine(store, DataLayout.IdentityName)))
             throw new SettingsException($"{store} is only part of a server's data directory; specify the whole data directory.");
@@ -58,7 +58,7 @@ internal static class ForceNewClusterCommand
             throw new SettingsException("An application's new cluster needs a new name, so that the old members cannot join it; give --cluster-id.");
         if (server is not null && cluster is not null)
             throw new SettingsException("A server generates its new cluster ID; remove --cluster-id.");
-        if (server is not null && EtcdFilesCheck.AreNew(data, null))
+        if (server is not null && EtcdFilesCheck.MayBeNewer(data, null))
             throw new IOException($"The files of etcd in {data} are newer than its store; start raftkv serve --force-new-cluster on it.");
     }
 

@@ -16,39 +16,40 @@ internal static class InspectCommand
     {
         Option<string> directory = MemberFiles.Option();
         Option<string?> logs = LogFolder.Option();
-        Option<string> format = ToolOutput.Format();
+        Option<string> format = ToolOutput.FormatOption();
         Command command = new("inspect", "summarize the log and the store of a stopped member") { directory, logs, format };
         command.SetAction(parsed =>
         {
             using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
-            JsonObject found = files.Stores is [var only] ? Describe(only.Files, []) : new JsonObject
+            JsonObject summary = files.Stores is [var only] ? Describe(only.Files, []) : new JsonObject
             {
                 ["stores"] = new JsonArray([.. files.Stores.Select(store => Describe(store.Files, new JsonObject { ["folder"] = store.Name }))]),
             };
             if (files.OpenLog(parsed.GetValue(logs)) is { } segments)
             {
                 WalVerification log = WalInspector.Verify(segments);
-                found["log"] = new JsonArray(
-                    [.. log.Groups.Select(one => new JsonObject { ["first"] = one.FirstIndex, ["last"] = one.LastIndex, ["group"] = one.Group })]);
-                found["segments"] = new JsonArray(
+                summary["log"] = new JsonArray(
+                    [.. log.Groups.Select(
+                        group => new JsonObject { ["first"] = group.FirstIndex, ["last"] = group.LastIndex, ["group"] = group.Group })]);
+                summary["segments"] = new JsonArray(
                     [.. log.Segments.Select(segment => new JsonObject { ["file"] = segment.File, ["bytes"] = segment.UsedBytes })]);
             }
-            output.Write(parsed.GetValue(format)!, found);
+            output.Write(parsed.GetValue(format)!, summary);
         });
         return keys.AddTo(command);
     }
 
-    private static JsonObject Describe(IStorageDirectory files, JsonObject found)
+    private static JsonObject Describe(IStorageDirectory files, JsonObject summary)
     {
         StoreInspection store = StoreInspector.Inspect(files);
-        found["revision"] = store.Revision;
-        found["compacted"] = store.CompactedRevision;
-        found["keys"] = store.Keys;
-        found["older versions"] = store.OlderVersions;
-        found["store bytes"] = store.FileBytes;
-        found["free bytes"] = store.FreeBytes;
-        found["checkpoint"] = store.Checkpoint;
-        found["applied"] = store.Applied.Index;
-        return found;
+        summary["revision"] = store.Revision;
+        summary["compacted"] = store.CompactedRevision;
+        summary["keys"] = store.Keys;
+        summary["older versions"] = store.OlderVersions;
+        summary["store bytes"] = store.FileBytes;
+        summary["free bytes"] = store.FreeBytes;
+        summary["checkpoint"] = store.Checkpoint;
+        summary["applied"] = store.Applied.Index;
+        return summary;
     }
 }

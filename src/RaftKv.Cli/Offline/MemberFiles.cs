@@ -49,26 +49,27 @@ internal sealed class MemberFiles : IDisposable
             throw new IOException($"{dataDirectory} is a file. If it is a snapshot, use raftkv snapshot status or raftkv snapshot restore.");
         if (EtcdDirectory.Exists(dataDirectory))
             throw new IOException($"{dataDirectory} holds files of etcd that were not taken over yet; use raftkv check-etcd for those.");
-        string[] below = Directory.Exists(dataDirectory) ? Directory.GetDirectories(dataDirectory) : [];
-        string? meant = below.Order(StringComparer.Ordinal).FirstOrDefault(one => DataLayout.IsStore(one) || DataLayout.HoldsMember(one));
-        throw new IOException($"{dataDirectory} holds no member{(meant is null ? "" : $", but {meant} does; specify that directory")}.");
+        string[] subdirectories = Directory.Exists(dataDirectory) ? Directory.GetDirectories(dataDirectory) : [];
+        string? suggestion = subdirectories.Order(StringComparer.Ordinal).FirstOrDefault(
+            child => DataLayout.IsStore(child) || DataLayout.ContainsMember(child));
+        throw new IOException($"{dataDirectory} holds no member{(suggestion is null ? "" : $", but {suggestion} does; specify that directory")}.");
     }
 
     /// <summary>Opens the files below a data directory, or a backup.</summary>
     /// <param name="path">The directory or the file.</param>
     /// <param name="readKeys">Returns the keys for an encrypted backup.</param>
-    /// <param name="acceptsPart">Whether to open a backup that can be unwrapped only in part. See <see cref="Damage"/>.</param>
+    /// <param name="allowPartial">Whether to open a backup that can be unwrapped only in part. See <see cref="Damage"/>.</param>
     /// <exception cref="IOException">A member is running in the directory, or the directory holds no member.</exception>
-    public static MemberFiles Open(string path, Func<BackupKeys> readKeys, bool acceptsPart = false)
+    public static MemberFiles Open(string path, Func<BackupKeys> readKeys, bool allowPartial = false)
     {
         MemberFiles files = new(path);
         try
         {
-            UnwrappedFile? copy = File.Exists(path) ? UnwrappedFile.Open(path, path, readKeys(), acceptsPart) : null;
+            UnwrappedFile? copy = File.Exists(path) ? UnwrappedFile.Open(path, path, readKeys(), allowPartial) : null;
             if (copy is not null)
                 files._opened.Add(copy);
             files.Damage = copy?.Damage;
-            if (StoreBackupFile.IsOne(copy?.Path ?? path))
+            if (StoreBackupFile.IsStoreBackup(copy?.Path ?? path))
                 files._stores.Add(("store", new StoreBackupFile(path, copy?.Path)));
             else
                 files.OpenMember(Find(path));
@@ -84,10 +85,10 @@ internal sealed class MemberFiles : IDisposable
     }
 
     /// <summary>Opens the log. Returns null for a backup, or if an application uses a custom log store.</summary>
-    /// <param name="named">The value of <c>--wal-dir</c>.</param>
+    /// <param name="walDirectory">The value of <c>--wal-dir</c>.</param>
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
-    public IStorageDirectory? OpenLog(string? named) =>
-        _root is not null && LogFolder.Find(_root, named) is { } log ? Hold(OsDirectory.Open(log)) : null;
+    public IStorageDirectory? OpenLog(string? walDirectory) =>
+        _root is not null && LogFolder.Find(_root, walDirectory) is { } log ? Track(OsDirectory.Open(log)) : null;
 
     /// <summary>Returns the only key-value store.</summary>
     /// <exception cref="IOException">There is none, or there are several.</exception>
@@ -103,18 +104,18 @@ internal sealed class MemberFiles : IDisposable
 
     private void OpenMember(string root)
     {
-        _opened.Add(Hold(OsDirectory.Open(root)).Lock());
+        _opened.Add(Track(OsDirectory.Open(root)).Lock());
         _root = root;
         string groups = System.IO.Path.Combine(root, "groups");
         string[] folders = [System.IO.Path.Combine(root, "store"), .. Directory.Exists(groups) ? Directory.GetDirectories(groups) : []];
         foreach (string folder in folders.Where(folder => File.Exists(System.IO.Path.Combine(folder, MvccStore.FileName))))
-            _stores.Add((System.IO.Path.GetRelativePath(root, folder), Hold(OsDirectory.Open(folder))));
+            _stores.Add((System.IO.Path.GetRelativePath(root, folder), Track(OsDirectory.Open(folder))));
         // A server always has a key-value store, whereas an application may use a custom state machine.
         if (root != Path)
             RequireStore();
     }
 
-    private IStorageDirectory Hold(IStorageDirectory directory)
+    private IStorageDirectory Track(IStorageDirectory directory)
     {
         _opened.Add(directory);
         return directory;

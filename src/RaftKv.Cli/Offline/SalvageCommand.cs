@@ -15,14 +15,14 @@ internal static class SalvageCommand
     {
         Option<string> directory = MemberFiles.Option();
         Option<string> target = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
-        Option<string> format = ToolOutput.Format();
+        Option<string> format = ToolOutput.FormatOption();
         Command command = new("salvage", "copy the readable data out of a damaged store; a last resort without other members or backups")
         {
             directory, target, format,
         };
         command.SetAction(parsed =>
         {
-            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed), acceptsPart: true);
+            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed), allowPartial: true);
             IStorageDirectory store = files.RequireStore();
             using IStorageDirectory copy = OsDirectory.Open(parsed.GetValue(target)!);
             if (copy.Exists(MvccStore.FileName))

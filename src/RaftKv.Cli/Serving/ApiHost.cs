@@ -18,12 +18,12 @@ namespace RaftKv.Cli;
 internal static class ApiHost
 {
     /// <summary>How long calls in flight may continue after the server begins to stop.</summary>
-    public static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(5);
 
     private const string ConsolePath = "/console";
 
     public static WebApplication Build(
-        ServerSettings settings, KeyValueStore store, IReadOnlyList<EtcdMember> founders, ClientPorts ports, ILoggerFactory loggers)
+        ServerSettings settings, KeyValueStore store, IReadOnlyList<EtcdMember> initialMembers, ClientPorts ports, ILoggerFactory loggers)
     {
         // The empty builder ignores ASP.NET Core's own files and variables, so only the flags configure the server.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
@@ -33,10 +33,10 @@ internal static class ApiHost
         builder.Services.AddSingleton(store);
         builder.Services.AddEtcdApi(api =>
         {
-            settings.Api(api, founders);
-            api.ConnectionsMax = FileDescriptorBudget.ForClients();
+            settings.ConfigureApi(api, initialMembers);
+            api.ConnectionsMax = FileDescriptorBudget.MaxClientConnections();
         });
-        builder.Services.Configure<HostOptions>(static host => host.ShutdownTimeout = StopPatience);
+        builder.Services.Configure<HostOptions>(static host => host.ShutdownTimeout = ShutdownTimeout);
         builder.Services.AddSingleton<IHostLifetime, NoOpLifetime>();
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {

@@ -10,13 +10,13 @@ namespace RaftKv.Cli;
 /// Kestrel's own blocks are 4 KiB. It reads from a socket one block at a time, and passes each block through three pipes. For large messages, that
 /// per-block overhead exceeds the cost of the bytes.
 /// </remarks>
-/// <param name="keptBytesMax">The maximum size of the free list. Blocks returned beyond it are left to the garbage collector.</param>
-internal sealed class BlockPool(long keptBytesMax) : MemoryPool<byte>, IMemoryPoolFactory<byte>
+/// <param name="pooledBytesMax">The maximum size of the free list. Blocks returned beyond it are left to the garbage collector.</param>
+internal sealed class BlockPool(long pooledBytesMax) : MemoryPool<byte>, IMemoryPoolFactory<byte>
 {
     private const int BlockBytes = 16 * 1024;
 
     private readonly ConcurrentQueue<Block> _free = new();
-    private long _keptBytes;
+    private long _pooledBytes;
 
     public override int MaxBufferSize => BlockBytes;
 
@@ -27,7 +27,7 @@ internal sealed class BlockPool(long keptBytesMax) : MemoryPool<byte>, IMemoryPo
         ArgumentOutOfRangeException.ThrowIfGreaterThan(minBufferSize, BlockBytes);
         if (!_free.TryDequeue(out Block? block))
             return new Block(this);
-        Interlocked.Add(ref _keptBytes, -BlockBytes);
+        Interlocked.Add(ref _pooledBytes, -BlockBytes);
         return block;
     }
 
@@ -38,10 +38,10 @@ internal sealed class BlockPool(long keptBytesMax) : MemoryPool<byte>, IMemoryPo
 
     private void Return(Block block)
     {
-        if (Interlocked.Add(ref _keptBytes, BlockBytes) <= keptBytesMax)
+        if (Interlocked.Add(ref _pooledBytes, BlockBytes) <= pooledBytesMax)
             _free.Enqueue(block);
         else
-            Interlocked.Add(ref _keptBytes, -BlockBytes);
+            Interlocked.Add(ref _pooledBytes, -BlockBytes);
     }
 
     private sealed class Block(BlockPool pool) : IMemoryOwner<byte>

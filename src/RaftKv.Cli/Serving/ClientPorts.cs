@@ -17,17 +17,17 @@ namespace RaftKv.Cli;
 /// </summary>
 internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
 {
-    private static readonly PathString[] ForMonitoring = ["/metrics", "/health", "/livez", "/readyz"];
+    private static readonly PathString[] MonitoringPaths = ["/metrics", "/health", "/livez", "/readyz"];
 
     private readonly string[] _hosts = settings.AllowedHosts;
 
     public void Listen(KestrelServerOptions kestrel)
     {
-        ApiPorts ports = ApiPorts.OfOwnServer(kestrel, kestrel.ApplicationServices);
+        ApiPorts ports = ApiPorts.ForDedicatedServer(kestrel, kestrel.ApplicationServices);
         kestrel.AddServerHeader = false;
         if (settings.KeepAlive is var (interval, timeout))
             (kestrel.Limits.Http2.KeepAlivePingDelay, kestrel.Limits.Http2.KeepAlivePingTimeout) = (WholeSeconds(interval), WholeSeconds(timeout));
-        foreach (Listener listener in settings.Listeners)
+        foreach (ClientListener listener in settings.Listeners)
         {
             listener.RemoveStaleSocket();
             // Applies to the endpoints that are added next. It tags each connection with its listener, which requests then see as a feature.
@@ -45,11 +45,11 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
     /// <summary>Binds a socket. As in etcd, both 0.0.0.0 and [::] accept IPv4 and IPv6.</summary>
     public Socket Bind(EndPoint address)
     {
-        if (address is not IPEndPoint given)
+        if (address is not IPEndPoint ipEndPoint)
             return SocketTransportOptions.CreateDefaultBoundListenSocket(address);
-        bool isAny = Listener.Widened(given) is IPEndPoint wide && wide.Address.Equals(IPAddress.IPv6Any);
-        IPEndPoint place = isAny ? new IPEndPoint(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any, given.Port) : given;
-        Socket socket = new(place.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        bool isAny = ClientListener.ToDualStack(ipEndPoint) is IPEndPoint wide && wide.Address.Equals(IPAddress.IPv6Any);
+        IPEndPoint bindAddress = isAny ? new IPEndPoint(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any, ipEndPoint.Port) : ipEndPoint;
+        Socket socket = new(bindAddress.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         try
         {
             if (isAny && Socket.OSSupportsIPv6)
@@ -57,7 +57,7 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
             // On Unix, .NET always sets SO_REUSEADDR, and this option adds SO_REUSEPORT.
             if (settings.SharesPorts)
                 socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
-            socket.Bind(place);
+            socket.Bind(bindAddress);
             return socket;
         }
         catch
@@ -69,34 +69,34 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
 
     /// <summary>Whether a request has arrived at a port that serves gRPC.</summary>
     public static bool ServesGrpc(HttpContext context) =>
-        context.Features.GetRequiredFeature<Listener>().Traffic is Listener.Everything or Listener.Grpc;
+        context.Features.GetRequiredFeature<ClientListener>().Traffic is ClientListener.GrpcAndHttp or ClientListener.Grpc;
 
     public void Restrict(WebApplication app)
     {
-        if (_hosts.Length > 0 || settings.Listeners.Any(listener => listener.Traffic != Listener.Everything))
-            app.Use(PassAsync);
+        if (_hosts.Length > 0 || settings.Listeners.Any(listener => listener.Traffic != ClientListener.GrpcAndHttp))
+            app.Use(FilterRequestAsync);
     }
 
     // Kestrel checks its connections once a second, and rejects shorter intervals.
     private static TimeSpan WholeSeconds(TimeSpan time) => TimeSpan.FromSeconds(Math.Ceiling(time.TotalSeconds));
 
-    private Task PassAsync(HttpContext context, RequestDelegate next)
+    private Task FilterRequestAsync(HttpContext context, RequestDelegate next)
     {
         HttpRequest request = context.Request;
         bool isGrpc = context.GetEndpoint()?.Metadata.GetMetadata<Grpc.AspNetCore.Server.GrpcMethodMetadata>() is not null;
-        string traffic = context.Features.GetRequiredFeature<Listener>().Traffic;
+        string traffic = context.Features.GetRequiredFeature<ClientListener>().Traffic;
         bool isServed = traffic switch
         {
-            Listener.Metrics => ForMonitoring.Any(request.Path.StartsWithSegments),
-            Listener.Grpc => isGrpc,
-            Listener.Http => !isGrpc,
+            ClientListener.Metrics => MonitoringPaths.Any(request.Path.StartsWithSegments),
+            ClientListener.Grpc => isGrpc,
+            ClientListener.Http => !isGrpc,
             _ => true,
         };
         if (!isServed)
             return RefuseAsync(context, StatusCodes.Status404NotFound, "404 page not found\n");
         // Protects against DNS rebinding, where a web page's host name is made to resolve to this server.
-        bool isGuarded = _hosts.Length > 0 && !isGrpc && !request.IsHttps && traffic != Listener.Metrics;
-        return isGuarded && !_hosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
+        bool checksHost = _hosts.Length > 0 && !isGrpc && !request.IsHttps && traffic != ClientListener.Metrics;
+        return checksHost && !_hosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
             ? RefuseAsync(context, StatusCodes.Status421MisdirectedRequest, "This host name is not in --host-whitelist; add it, or use TLS.\n")
             : next(context);
     }

@@ -24,8 +24,8 @@ internal static class HelpText
             text.Append("      ").Append(flag.Help).Append('\n');
         }
         text.Append("\nAccepted without effect:\n");
-        foreach (IGrouping<string, Flag> alike in FlagTable.WithoutEffect.GroupBy(flag => flag.Help))
-            text.Append("  --").AppendJoin(", --", alike.Select(flag => flag.Name)).Append("\n      ").Append(alike.Key).Append('\n');
+        foreach (IGrouping<string, Flag> group in FlagTable.WithoutEffect.GroupBy(flag => flag.Help))
+            text.Append("  --").AppendJoin(", --", group.Select(flag => flag.Name)).Append("\n      ").Append(group.Key).Append('\n');
         return text.ToString();
     }
 }

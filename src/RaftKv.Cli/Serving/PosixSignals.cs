@@ -7,8 +7,8 @@ internal sealed class PosixSignals : IDisposable
 {
     private readonly PosixSignalRegistration[] _registrations;
 
-    public PosixSignals(Action<string> onEnd) =>
-        _registrations = [Register(PosixSignal.SIGTERM, "terminated", onEnd), Register(PosixSignal.SIGINT, "interrupt", onEnd)];
+    public PosixSignals(Action<string> onSignal) =>
+        _registrations = [Register(PosixSignal.SIGTERM, "terminated", onSignal), Register(PosixSignal.SIGINT, "interrupt", onSignal)];
 
     public void Dispose()
     {
@@ -16,10 +16,10 @@ internal sealed class PosixSignals : IDisposable
             registration.Dispose();
     }
 
-    private static PosixSignalRegistration Register(PosixSignal signal, string name, Action<string> onEnd) =>
+    private static PosixSignalRegistration Register(PosixSignal signal, string name, Action<string> onSignal) =>
         PosixSignalRegistration.Create(signal, context =>
         {
             context.Cancel = true;
-            onEnd(name);
+            onSignal(name);
         });
 }

@@ -8,35 +8,35 @@ namespace RaftKv.Cli;
 internal static class ServeCommand
 {
     /// <returns>The exit code. As in etcd, 1 means invalid settings, and 2 means a command line that cannot be parsed.</returns>
-    public static async Task<int> RunAsync(string[] args, Surroundings around)
+    public static async Task<int> RunAsync(string[] args, Surroundings environment)
     {
-        if (args.Any(given => given is "--version" or "-version"))
+        if (args.Any(arg => arg is "--version" or "-version"))
         {
-            around.Output.Write(VersionText.Text(around.Variables["ETCD_STATED_VERSION"] as string));
+            environment.Output.Write(VersionText.Text(environment.Variables["ETCD_STATED_VERSION"] as string));
             return 0;
         }
-        if (args.Any(given => given is "--help" or "-help" or "-h"))
+        if (args.Any(arg => arg is "--help" or "-help" or "-h"))
         {
-            around.Output.Write(HelpText.Text);
+            environment.Output.Write(HelpText.Text);
             return 0;
         }
-        JsonLog log = new(LogLevel.Information, [around.Errors], around.Errors);
+        JsonLog log = new(LogLevel.Information, [environment.Errors], environment.Errors);
         try
         {
-            FlagValues values = SettingsReader.Read(args, around.Variables);
-            log = LogOutputs.Open(values, around);
-            ServerSettings settings = new(values) { RequestTimeout = around.ServerRequestTimeout };
-            return await new Server(settings, log, around.Stop).RunAsync().ConfigureAwait(false);
+            FlagValues values = SettingsReader.Read(args, environment.Variables);
+            log = LogOutputs.Open(values, environment);
+            ServerSettings settings = new(values) { RequestTimeout = environment.ServerRequestTimeout };
+            return await new Server(settings, log, environment.Stop).RunAsync().ConfigureAwait(false);
         }
         catch (UsageException e)
         {
-            around.Errors.WriteLine(e.Message);
-            around.Errors.Write(HelpText.Text);
+            environment.Errors.WriteLine(e.Message);
+            environment.Errors.Write(HelpText.Text);
             return 2;
         }
         catch (SettingsException e)
         {
-            log.Exit(LogLevel.Warning, "failed to verify flags", ("error", e.Message));
+            log.LogExit(LogLevel.Warning, "failed to verify flags", ("error", e.Message));
             return 1;
         }
         finally

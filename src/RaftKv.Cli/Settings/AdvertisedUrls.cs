@@ -13,15 +13,15 @@ internal static class AdvertisedUrls
 
     public static string[] ForClients(FlagValues values) => Read(values, "advertise-client-urls", "listen-client-urls");
 
-    private static string[] Read(FlagValues values, string advertised, string listened) =>
-        !values.IsSet(advertised) && values.Urls(listened) is [var first, ..] && new Uri(first) is { Host: "0.0.0.0" } everywhere
+    private static string[] Read(FlagValues values, string advertiseFlag, string listenFlag) =>
+        !values.IsSet(advertiseFlag) && values.Urls(listenFlag) is [var first, ..] && new Uri(first) is { Host: "0.0.0.0" } wildcard
             && DefaultAddress() is { } address
-            ? [$"http://{address}:{everywhere.Port}"]
-            : values.Urls(advertised);
+            ? [$"http://{address}:{wildcard.Port}"]
+            : values.Urls(advertiseFlag);
 
-    private static IPAddress? DefaultAddress() => NetworkInterface.GetAllNetworkInterfaces().Select(card => card.GetIPProperties())
-        .Where(card => card.GatewayAddresses.Any(gateway => IsHost(gateway.Address)))
-        .SelectMany(card => card.UnicastAddresses).Select(own => own.Address).FirstOrDefault(IsHost);
+    private static IPAddress? DefaultAddress() => NetworkInterface.GetAllNetworkInterfaces().Select(nic => nic.GetIPProperties())
+        .Where(nic => nic.GatewayAddresses.Any(gateway => IsHost(gateway.Address)))
+        .SelectMany(nic => nic.UnicastAddresses).Select(unicast => unicast.Address).FirstOrDefault(IsHost);
 
     private static bool IsHost(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork && !address.Equals(IPAddress.Any);
 }

@@ -13,8 +13,8 @@ internal static class BackupFlags
     {
         if (values.Path(folder) is null)
         {
-            return OptionFlags<T>.All.FirstOrDefault(flag => flag.Name != folder && values.IsSet(flag.Name)) is { } given
-                ? throw new SettingsException($"--{given.Name} needs --{folder}")
+            return OptionFlags<T>.All.FirstOrDefault(flag => flag.Name != folder && values.IsSet(flag.Name)) is { } setFlag
+                ? throw new SettingsException($"--{setFlag.Name} needs --{folder}")
                 : null;
         }
         if (values.File is not null && OptionFlags<T>.All.FirstOrDefault(
@@ -27,10 +27,10 @@ internal static class BackupFlags
     }
 
     /// <summary>Validates the folders or URLs. Returns the error message, or null.</summary>
-    public static string? Mistake(FlagValues values)
+    public static string? Validate(FlagValues values)
     {
         (string? backup, string? restore) = (values.Path("backup-folder"), values.Path("restore-folder"));
-        return BucketUrl.Mistake("--backup-folder", backup) ?? PathText.Mistake("--backup-folder", BucketUrl.PathOrNull(backup))
-            ?? BucketUrl.Mistake("--restore-folder", restore) ?? PathText.MistakeUnlessPresent("--restore-folder", BucketUrl.PathOrNull(restore));
+        return BucketUrl.Validate("--backup-folder", backup) ?? PathText.FindError("--backup-folder", BucketUrl.PathOrNull(backup))
+            ?? BucketUrl.Validate("--restore-folder", restore) ?? PathText.FindErrorUnlessExists("--restore-folder", BucketUrl.PathOrNull(restore));
     }
 }

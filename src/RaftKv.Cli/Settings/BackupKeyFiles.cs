@@ -16,7 +16,7 @@ internal sealed class BackupKeyFiles(IDictionary variables)
     /// <summary>Reads the server's keys.</summary>
     /// <exception cref="SettingsException">A file cannot be read, or holds no valid key.</exception>
     public static (string? Current, string? Previous) Read(FlagValues values) =>
-        (KeyIn($"--{Current}", values.Path(Current)), KeyIn($"--{Previous}", values.Path(Previous)));
+        (ReadKeyFile($"--{Current}", values.Path(Current)), ReadKeyFile($"--{Previous}", values.Path(Previous)));
 
     public Command AddTo(Command command)
     {
@@ -31,13 +31,13 @@ internal sealed class BackupKeyFiles(IDictionary variables)
         Key(parsed, _current, nameof(KeyValueStoreOptions.BackupEncryptionKey)),
         Key(parsed, _previous, nameof(KeyValueStoreOptions.PreviousBackupEncryptionKey)));
 
-    private static string? KeyIn(string setting, string? path)
+    private static string? ReadKeyFile(string setting, string? path)
     {
-        if (SecretFile.Mistake(setting, path) is { } mistake)
-            throw new SettingsException(mistake);
+        if (SecretFile.FindError(setting, path) is { } error)
+            throw new SettingsException(error);
         try
         {
-            return path is null ? null : Checked($"The key in {setting}", File.ReadAllText(path));
+            return path is null ? null : ValidateKey($"The key in {setting}", File.ReadAllText(path));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -45,16 +45,16 @@ internal sealed class BackupKeyFiles(IDictionary variables)
         }
     }
 
-    private static string? Checked(string setting, string? key) =>
-        BackupKeys.Mistake(setting, key) is { } mistake ? throw new SettingsException(mistake) : key;
+    private static string? ValidateKey(string setting, string? key) =>
+        BackupKeys.Validate(setting, key) is { } error ? throw new SettingsException(error) : key;
 
     // Tries the option, this tool's environment variables, and then those of a server and an application, so that it works in their containers.
     private string? Key(ParseResult parsed, Option<string?> option, string setting)
     {
         string file = option.Name[2..].Replace('-', '_').ToUpperInvariant();
-        string? FromFile(string variable) => KeyIn(variable, Variable(variable));
-        string? FromText(string variable) => Checked(variable, Variable(variable));
-        return KeyIn(option.Name, parsed.GetValue(option)) ?? FromText($"RAFTKV_{file[..^"_FILE".Length]}") ?? FromFile($"RAFTKV_{file}")
+        string? FromFile(string variable) => ReadKeyFile(variable, Variable(variable));
+        string? FromText(string variable) => ValidateKey(variable, Variable(variable));
+        return ReadKeyFile(option.Name, parsed.GetValue(option)) ?? FromText($"RAFTKV_{file[..^"_FILE".Length]}") ?? FromFile($"RAFTKV_{file}")
             ?? FromFile($"ETCD_{file}") ?? FromText($"RaftKv__{setting}");
     }
 

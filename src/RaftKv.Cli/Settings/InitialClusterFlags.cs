@@ -21,42 +21,42 @@ internal sealed class InitialClusterFlags
     {
         RequireNoOtherSource(values);
         string name = values.Text("name");
-        string[] own = AdvertisedUrls.ForPeers(values);
-        if (own.Length == 0)
+        string[] ownUrls = AdvertisedUrls.ForPeers(values);
+        if (ownUrls.Length == 0)
             throw new SettingsException("--initial-advertise-peer-urls is empty; give an address, or remove the flag");
-        bool isSole = !values.IsSet("initial-cluster") || values.Text("initial-cluster") == $"default={FlagTable.DefaultPeerUrls}";
-        Dictionary<string, SortedSet<string>> cluster = isSole
-            ? new() { [name] = new SortedSet<string>(own, StringComparer.Ordinal) }
+        bool isSingleMember = !values.IsSet("initial-cluster") || values.Text("initial-cluster") == $"default={FlagTable.DefaultPeerUrls}";
+        Dictionary<string, SortedSet<string>> cluster = isSingleMember
+            ? new() { [name] = new SortedSet<string>(ownUrls, StringComparer.Ordinal) }
             : Parse(values.Text("initial-cluster"), allowsUnnamed: values.Text("initial-cluster-state") == "existing");
         if (!cluster.TryGetValue(name, out SortedSet<string>? listed))
             throw new SettingsException($"couldn't find local name \"{name}\" in the initial cluster configuration");
-        if (cluster.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } twice)
-            throw new SettingsException($"--initial-cluster has the duplicate url {twice}; give each member a unique address");
+        if (cluster.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } duplicate)
+            throw new SettingsException($"--initial-cluster has the duplicate url {duplicate}; give each member a unique address");
         // A joining member is not checked, because its address was recorded when it was added.
         bool keepsDefault = !values.IsSet("initial-advertise-peer-urls") && listed.SetEquals([FlagTable.DefaultPeerUrls]);
         if (values.Text("initial-cluster-state") != "existing" && !keepsDefault)
-            Compare(name, listed, own);
+            RequireMatchingUrls(name, listed, ownUrls);
         string token = values.Text("initial-cluster-token");
         EtcdMember[] all = [.. cluster.Select(member => Describe([.. member.Value], token))];
         return new InitialClusterFlags(all.First(member => member.PeerUrls.SequenceEqual(listed)), all);
     }
 
     /// <summary>Reads members with their addresses, written as <c>name=url,name=url</c>.</summary>
-    /// <param name="given">The text.</param>
+    /// <param name="text">The text.</param>
     /// <param name="allowsUnnamed">Whether <c>=url</c> is valid. <c>etcdctl member add</c> prints that for a member that has not started yet.</param>
     /// <exception cref="SettingsException">The text is malformed.</exception>
-    public static Dictionary<string, SortedSet<string>> Parse(string given, bool allowsUnnamed = false)
+    public static Dictionary<string, SortedSet<string>> Parse(string text, bool allowsUnnamed = false)
     {
         Dictionary<string, SortedSet<string>> cluster = [];
-        foreach (string part in given.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
+        foreach (string part in text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
-            int at = part.IndexOf('=', StringComparison.Ordinal);
-            if (at < (allowsUnnamed ? 0 : 1) || at == part.Length - 1 || UrlList.Mistake(part[(at + 1)..]) is not null)
+            int separator = part.IndexOf('=', StringComparison.Ordinal);
+            if (separator < (allowsUnnamed ? 0 : 1) || separator == part.Length - 1 || UrlList.Validate(part[(separator + 1)..]) is not null)
                 throw new SettingsException($"error setting up initial cluster: \"{part}\" is not of the form name=http://host:port");
-            string name = at > 0 ? part[..at] : part;
+            string name = separator > 0 ? part[..separator] : part;
             if (!cluster.TryGetValue(name, out SortedSet<string>? urls))
                 cluster.Add(name, urls = new SortedSet<string>(StringComparer.Ordinal));
-            urls.Add(part[(at + 1)..].TrimEnd('/'));
+            urls.Add(part[(separator + 1)..].TrimEnd('/'));
         }
         return cluster;
     }
@@ -64,47 +64,50 @@ internal sealed class InitialClusterFlags
     // Rejects other sources of the initial members, such as discovery. If they were ignored, each member would bootstrap a cluster of its own.
     private static void RequireNoOtherSource(FlagValues values)
     {
-        if (FlagTable.Discovery().FirstOrDefault(flag => values.Text(flag.Name).Length > 0) is { } asked)
-            throw new SettingsException($"--{asked.Name} is not supported by this server; list the members in --initial-cluster");
+        if (FlagTable.Discovery().FirstOrDefault(flag => values.Text(flag.Name).Length > 0) is { } discoveryFlag)
+            throw new SettingsException($"--{discoveryFlag.Name} is not supported by this server; list the members in --initial-cluster");
         if (values.File is null || values.IsSet("initial-cluster"))
             return;
         static string Letters(string name) => string.Concat(name.Where(char.IsLetter)).ToUpperInvariant();
-        foreach (string meant in FlagTable.Discovery().Select(flag => flag.Name).Append("discovery-config").Append("initial-cluster"))
+        foreach (string intended in FlagTable.Discovery().Select(flag => flag.Name).Append("discovery-config").Append("initial-cluster"))
         {
-            if (values.PassedOver.Find(other => Letters(other.Name) == Letters(meant) || other.Name == Flag.Variable(meant)) is ({ } name, var why))
+            if (values.Ignored.Find(other =>
+                Letters(other.Name) == Letters(intended) || other.Name == Flag.Variable(intended)) is ({ } name, var reason))
+            {
                 throw new SettingsException(
-                    $"{name} would be ignored ({why}), but it determines the cluster's members; set initial-cluster in {values.File}");
+                    $"{name} would be ignored ({reason}), but it determines the cluster's members; set initial-cluster in {values.File}");
+            }
         }
     }
 
     // Compares the URLs by resolved address, because one flag may use a host name and the other an IP address. A name may have several addresses.
-    private static void Compare(string name, IEnumerable<string> listed, string[] own)
+    private static void RequireMatchingUrls(string name, IEnumerable<string> listed, string[] ownUrls)
     {
-        Dictionary<string, EndPoint[]> places = listed.Union(own).ToDictionary(url => url, Places);
-        bool IsAmong(string url, IEnumerable<string> others) => others.Any(other => places[other].Intersect(places[url]).Any());
-        string missing = string.Join(',', listed.Where(url => !IsAmong(url, own)).Select(url => $"{name}={url}"));
-        if (missing.Length == 0 && own.All(url => IsAmong(url, listed)))
+        Dictionary<string, EndPoint[]> addresses = listed.Union(ownUrls).ToDictionary(url => url, ResolveAddresses);
+        bool IsAmong(string url, IEnumerable<string> others) => others.Any(other => addresses[other].Intersect(addresses[url]).Any());
+        string missing = string.Join(',', listed.Where(url => !IsAmong(url, ownUrls)).Select(url => $"{name}={url}"));
+        if (missing.Length == 0 && ownUrls.All(url => IsAmong(url, listed)))
             return;
-        string all = string.Join(',', own);
+        string all = string.Join(',', ownUrls);
         string entries = string.Join(',', listed.Select(url => $"{name}={url}"));
         throw new SettingsException(missing.Length > 0
             ? $"--initial-cluster has {missing} but missing from --initial-advertise-peer-urls={all}"
             : $"--initial-advertise-peer-urls has {all} but missing from --initial-cluster={entries}");
     }
 
-    private static EndPoint[] Places(string url)
+    private static EndPoint[] ResolveAddresses(string url)
     {
-        EndPoint place = UrlList.ToReach(url);
-        if (place is not DnsEndPoint named)
-            return [place];
+        EndPoint endPoint = UrlList.ToDialAddress(url);
+        if (endPoint is not DnsEndPoint dnsEndPoint)
+            return [endPoint];
         try
         {
-            return [place, .. Dns.GetHostAddresses(named.Host).Select(address => new IPEndPoint(address, named.Port))];
+            return [endPoint, .. Dns.GetHostAddresses(dnsEndPoint.Host).Select(address => new IPEndPoint(address, dnsEndPoint.Port))];
         }
         catch (System.Net.Sockets.SocketException)
         {
             // A name that cannot be resolved now is compared as it is written.
-            return [place];
+            return [endPoint];
         }
     }
 

@@ -23,13 +23,13 @@ internal sealed record MemberIdentity(string StoreName, long NodeId, bool Joined
 
     /// <summary>Returns the initial members for the etcd API. Without <c>FounderUrls</c>, IDs and URLs are derived from <c>Founders</c>.</summary>
     public EtcdMember[] Members() => FounderUrls is null
-        ? [.. Founders.Select(founder => new EtcdMember { Id = (ulong)founder.Key, PeerUrls = [$"http://{founder.Value}"] })]
-        : [.. FounderUrls.Select(founder => new EtcdMember { Id = founder.Key, PeerUrls = founder.Value })];
+        ? [.. Founders.Select(initialMember => new EtcdMember { Id = (ulong)initialMember.Key, PeerUrls = [$"http://{initialMember.Value}"] })]
+        : [.. FounderUrls.Select(initialMember => new EtcdMember { Id = initialMember.Key, PeerUrls = initialMember.Value })];
 
     /// <summary>Returns the initial members for the store's options.</summary>
     public Dictionary<NodeId, EndPoint> Addresses() => Founders.ToDictionary(
-        founder => new NodeId(founder.Key),
-        founder => MemberEndPoint.TryParse(founder.Value, out EndPoint? address)
+        initialMember => new NodeId(initialMember.Key),
+        initialMember => MemberEndPoint.TryParse(initialMember.Value, out EndPoint? address)
             ? address
-            : throw new IOException($"{MemberIdentityFile.Name} holds no address for member {founder.Key}"));
+            : throw new IOException($"{MemberIdentityFile.Name} holds no address for member {initialMember.Key}"));
 }

@@ -9,19 +9,19 @@ internal sealed class PeerUrls
     private readonly (IPEndPoint Address, bool IsSecure)[] _listeners;
 
     // The fallback for members that the store has not recorded.
-    private volatile IReadOnlyList<string>[] _given = [];
-    private volatile IReadOnlyList<string>[] _recorded = [];
+    private volatile IReadOnlyList<string>[] _fallbackUrls = [];
+    private volatile IReadOnlyList<string>[] _recordedUrls = [];
     private volatile KeyValueStore? _store;
 
     /// <exception cref="SettingsException"><c>--listen-peer-urls</c> is empty.</exception>
     public PeerUrls(FlagValues values)
     {
-        _listeners = [.. values.Urls("listen-peer-urls").Select(url => (UrlList.ToListen(url), UrlList.IsSecure(url)))];
+        _listeners = [.. values.Urls("listen-peer-urls").Select(url => (UrlList.ToListenAddress(url), UrlList.IsSecure(url)))];
         IPEndPoint[] all = [.. _listeners.Select(listener => listener.Address).Distinct()];
         Listen =
         [
-            .. all.Where(place => !all.Any(other => Covers(other, place) && !Covers(place, other)))
-                .OrderBy(place => IPAddress.IsLoopback(place.Address)),
+            .. all.Where(endPoint => !all.Any(other => Covers(other, endPoint) && !Covers(endPoint, other)))
+                .OrderBy(endPoint => IPAddress.IsLoopback(endPoint.Address)),
         ];
         if (Listen.Count == 0)
             throw new SettingsException("--listen-peer-urls is empty; give an address, or remove the flag");
@@ -31,10 +31,10 @@ internal sealed class PeerUrls
     public IReadOnlyList<IPEndPoint> Listen { get; }
 
     /// <summary>Adds the URLs to use for members that the store has not recorded.</summary>
-    public void Assume(IEnumerable<EtcdMember> members) => _given = [.. _given, .. members.Select(member => member.PeerUrls)];
+    public void AddFallbacks(IEnumerable<EtcdMember> members) => _fallbackUrls = [.. _fallbackUrls, .. members.Select(member => member.PeerUrls)];
 
     /// <summary>Starts using the URLs recorded in a store, which <c>member update</c> can change.</summary>
-    public void Follow(KeyValueStore store) => _store = store;
+    public void Attach(KeyValueStore store) => _store = store;
 
     /// <summary>Returns all addresses of the member that has the given address.</summary>
     public IEnumerable<EndPoint> AlternativesTo(EndPoint address) => UrlsOf(address).Select(PeerUrl.Address).OfType<EndPoint>();
@@ -48,27 +48,27 @@ internal sealed class PeerUrls
 
     /// <summary>Whether a listening socket of this member requires TLS, because all URLs that it serves use https.</summary>
     public bool RequiresTlsAt(EndPoint socket) => _listeners.Any(listener => listener.IsSecure)
-        && !_listeners.Any(listener => !listener.IsSecure && socket is IPEndPoint place && Covers(listener.Address, place));
+        && !_listeners.Any(listener => !listener.IsSecure && socket is IPEndPoint endPoint && Covers(listener.Address, endPoint));
 
     // A wildcard address covers both IPv4 and IPv6.
-    private static bool Covers(IPEndPoint wide, IPEndPoint place) => wide.Port == place.Port
-        && (wide.Address.Equals(place.Address) || wide.Address.Equals(IPAddress.Any) || wide.Address.Equals(IPAddress.IPv6Any));
+    private static bool Covers(IPEndPoint bound, IPEndPoint endPoint) => bound.Port == endPoint.Port
+        && (bound.Address.Equals(endPoint.Address) || bound.Address.Equals(IPAddress.Any) || bound.Address.Equals(IPAddress.IPv6Any));
 
     private IReadOnlyList<string> UrlsOf(EndPoint address) =>
-        Recorded().Concat(_given).FirstOrDefault(urls => urls.Any(url => address.Equals(PeerUrl.Address(url)))) ?? [];
+        ReadRecordedUrls().Concat(_fallbackUrls).FirstOrDefault(urls => urls.Any(url => address.Equals(PeerUrl.Address(url)))) ?? [];
 
-    private IReadOnlyList<string>[] Recorded()
+    private IReadOnlyList<string>[] ReadRecordedUrls()
     {
         try
         {
             // This runs on a transport thread, and only reads local state.
             if (_store is { } store)
-                _recorded = [.. store.ListEtcdMembersAsync().GetAwaiter().GetResult().Select(member => member.PeerUrls)];
+                _recordedUrls = [.. store.ListEtcdMembersAsync().GetAwaiter().GetResult().Select(member => member.PeerUrls)];
         }
         catch (Exception e) when (e is RaftKvException or ObjectDisposedException)
         {
             // The store is being repaired or has stopped. Keep the last known URLs, because a repair needs to reach the other members.
         }
-        return _recorded;
+        return _recordedUrls;
     }
 }

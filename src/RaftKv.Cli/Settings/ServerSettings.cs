@@ -9,7 +9,7 @@ namespace RaftKv.Cli.Settings;
 /// <summary>Translates the flags into options for the store and the API.</summary>
 internal sealed class ServerSettings
 {
-    private const long StoreBytesMost = long.MaxValue / 2;
+    private const long QuotaBytesMax = long.MaxValue / 2;
 
     private static readonly Dictionary<string, (int Min, int Max)> Limits = new()
     {
@@ -35,7 +35,7 @@ internal sealed class ServerSettings
         _backup = BackupFlags.Read<BackupOptions>(values, "backup-folder");
         (_restore, _backupKeys) = (BackupFlags.Read<RestoreOptions>(values, "restore-folder"), BackupKeyFiles.Read(values));
         DataDirectory = ReadDataDirectory(values);
-        Listeners = Listener.Read(values);
+        Listeners = ClientListener.Read(values);
         Tls = new TlsSettings(values, DataDirectory);
         Tracing = TracingSettings.Read(values);
         Peers = new PeerUrls(values);
@@ -56,17 +56,17 @@ internal sealed class ServerSettings
     public TracingSettings? Tracing { get; }
 
     /// <summary>The maximum number of concurrent calls on one connection.</summary>
-    public int StreamsMax => _values.Number("max-concurrent-streams") is > 0 and < int.MaxValue and var most ? (int)most : int.MaxValue;
+    public int StreamsMax => _values.Number("max-concurrent-streams") is > 0 and < int.MaxValue and var limit ? (int)limit : int.MaxValue;
 
     /// <summary>Whether other processes may listen at the ports for clients too.</summary>
     public bool SharesPorts => _values.Switch("socket-reuse-port");
 
-    public IReadOnlyList<Listener> Listeners { get; }
+    public IReadOnlyList<ClientListener> Listeners { get; }
 
     public TlsSettings Tls { get; }
 
     /// <summary>The names by which HTTP without TLS may reach the server; empty for any.</summary>
-    public string[] AllowedHosts => _values.Allowed("host-whitelist");
+    public string[] AllowedHosts => _values.AllowList("host-whitelist");
 
     /// <summary>The idle time before a client is pinged, and the timeout for its response. Null if pings are disabled.</summary>
     public (TimeSpan Interval, TimeSpan Timeout)? KeepAlive =>
@@ -81,26 +81,27 @@ internal sealed class ServerSettings
     /// <summary>The request timeout, or null to derive it from the election timeout.</summary>
     public TimeSpan? RequestTimeout { get; init; }
 
-    public int RequestBytesMax => Limited("max-request-bytes");
+    public int RequestBytesMax => ClampToLimit("max-request-bytes");
 
     /// <summary>
     /// The flags that exceed the store's limits, each with the value used instead. They are not errors, because they are often set high as a
     /// precaution.
     /// </summary>
-    public IEnumerable<(string Flag, int Used)> Lowered =>
+    public IEnumerable<(string Flag, int Used)> ClampedFlags =>
         Limits.Where(limit => _values.Number(limit.Key) > limit.Value.Max).Select(limit => (limit.Key, limit.Value.Max));
 
     /// <summary>The settings that have no effect, each with the reason.</summary>
     public IEnumerable<(string Name, string Reason)> WithoutEffect =>
     [
         .. FlagTable.WithoutEffect.Where(flag => _values.Text(flag.Name).Length > 0).Select(flag => ($"--{flag.Name}", flag.Help)),
-        .. _values.PassedOver,
+        .. _values.Ignored,
         .. Tls.Unenforced,
-        .. Overridden(),
+        .. IgnoredValues(),
     ];
 
     /// <summary>The backup folder if it is inside the data directory, and so is lost with it; else null.</summary>
-    public string? ExposedBackups => BucketUrl.PathOrNull(_backup?.Folder) is { } folder && PathText.IsInside(folder, DataDirectory) ? folder : null;
+    public string? BackupFolderInDataDirectory =>
+        BucketUrl.PathOrNull(_backup?.Folder) is { } folder && PathText.IsInside(folder, DataDirectory) ? folder : null;
 
     /// <summary>Where the store is, within the data directory.</summary>
     public string StoreDirectory => Directories.DataLayout.Store(DataDirectory);
@@ -124,7 +125,7 @@ internal sealed class ServerSettings
     public long QuotaBytes => _values.Number("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
 
     /// <summary>Creates the store's options.</summary>
-    public KeyValueStoreOptions Store(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) =>
+    public KeyValueStoreOptions CreateStoreOptions(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) =>
         OptionFlags<KeyValueStoreOptions>.Apply(DerivedOptions(identity, certificates, loggers), _values);
 
     // The options that are converted from flags of etcd, or are fixed for a server.
@@ -144,7 +145,7 @@ internal sealed class ServerSettings
         TickInterval = ElectionTimeout / new Node.RaftNodeOptions().ElectionTicks,
         RequestTimeout = RequestTimeout ?? TimeSpan.FromSeconds(5) + (2 * ElectionTimeout),
         RequestBytesMax = RequestBytesMax,
-        TransactionOperationsMax = Limited("max-txn-ops"),
+        TransactionOperationsMax = ClampToLimit("max-txn-ops"),
         MemoryBytesMax = Math.Max(
             new KeyValueStoreOptions().MemoryBytesMax,
             2 * MemoryMinimum.Bytes(RequestBytesMax, Math.Max(identity.Founders.Count, _values.List("initial-cluster").Length))),
@@ -153,7 +154,7 @@ internal sealed class ServerSettings
         HistoryTimeMax = _history.Time,
         CompactionInterval = _history.Interval,
         // Puts are rejected at the quota. The store's reserve for deletions and compaction is added on top.
-        StoreBytesMax = QuotaBytes is < 0 or > StoreBytesMost ? 0 : Math.Max(StoreLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
+        StoreBytesMax = QuotaBytes is < 0 or > QuotaBytesMax ? 0 : Math.Max(StoreLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
         AlarmsStay = true,
         // A new cluster has nothing to roll back to, and cannot serve the etcd API in the first format.
         ActivatesFormats = ActivatesFormats || !(identity.Joined || Directories.DataLayout.IsStore(StoreDirectory)),
@@ -171,7 +172,7 @@ internal sealed class ServerSettings
     /// <summary>
     /// Returns the initial members for the etcd API. The list is empty for a member that joined, which reads the members from the store.
     /// </summary>
-    public IReadOnlyList<EtcdMember> Founders(MemberIdentity identity)
+    public IReadOnlyList<EtcdMember> InitialMembers(MemberIdentity identity)
     {
         if (identity.Joined || identity.FounderUrls is not null)
             return identity.Members();
@@ -188,10 +189,10 @@ internal sealed class ServerSettings
 
     /// <summary>Configures the etcd API.</summary>
     /// <param name="api">The options.</param>
-    /// <param name="founders">The result of <see cref="Founders"/>.</param>
-    public void Api(EtcdApiOptions api, IReadOnlyList<EtcdMember> founders)
+    /// <param name="initialMembers">The result of <see cref="InitialMembers"/>.</param>
+    public void ConfigureApi(EtcdApiOptions api, IReadOnlyList<EtcdMember> initialMembers)
     {
-        api.ClusterId = EtcdIds.Cluster(founders.Select(member => member.Id));
+        api.ClusterId = EtcdIds.Cluster(initialMembers.Select(member => member.Id));
         api.Version = Version;
         api.WaitsForCluster = true;
         api.RequestBytesMax = RequestBytesMax;
@@ -208,14 +209,14 @@ internal sealed class ServerSettings
         api.TemporaryFolder = DataDirectory;
         foreach (string url in AdvertisedUrls.ForClients(_values))
             api.ClientUrls.Add(url);
-        foreach (EtcdMember member in founders)
+        foreach (EtcdMember member in initialMembers)
             api.Members.Add(member);
         api.LearnersMax = (int)Math.Clamp(_values.Number("max-learners"), 0, int.MaxValue);
         api.ChecksReconfiguration = _values.Switch("strict-reconfig-check");
         api.PasswordCost = _values.Number("bcrypt-cost") is >= 4 and <= 31 and var cost ? (int)cost : api.PasswordCost;
         api.TokenTime = TimeSpan.FromSeconds(_values.Number("auth-token-ttl"));
         api.TakesUsersFromCertificates = _values.Switch("client-cert-auth");
-        foreach (string origin in _values.Allowed("cors"))
+        foreach (string origin in _values.AllowList("cors"))
             api.AllowedOrigins.Add(origin);
         api.Jwt = TokenSettings.Read(_values.Text("auth-token"));
     }
@@ -235,14 +236,14 @@ internal sealed class ServerSettings
     // Release 0.1.0 took YAML's null literally, as a name. A member whose data is under that name keeps using that directory.
     private static string ReadDataDirectory(FlagValues values)
     {
-        string meant = values.Path("data-dir") ?? $"{values.Text("name")}.etcd";
+        string intended = values.Path("data-dir") ?? $"{values.Text("name")}.etcd";
         string literal = values.Path("data-dir") ?? values.Nulls.GetValueOrDefault("data-dir")
             ?? $"{values.Nulls.GetValueOrDefault("name") ?? values.Text("name")}.etcd";
-        return !Directory.Exists(meant) && Directories.DataLayout.HoldsMember(literal) ? literal : meant;
+        return !Directory.Exists(intended) && Directories.DataLayout.ContainsMember(literal) ? literal : intended;
     }
 
     // Values that etcd also accepts but ignores.
-    private IEnumerable<(string, string)> Overridden()
+    private IEnumerable<(string, string)> IgnoredValues()
     {
         if (_values.Number("bcrypt-cost") is < 4 or > 31)
             yield return ("--bcrypt-cost", "it must be 4 to 31");
@@ -250,7 +251,7 @@ internal sealed class ServerSettings
             yield return ("--auto-compaction-retention", "the mode revision takes a number of revisions, so all history is kept");
     }
 
-    private int Limited(string flag) => (int)Math.Min(_values.Number(flag), Limits[flag].Max);
+    private int ClampToLimit(string flag) => (int)Math.Min(_values.Number(flag), Limits[flag].Max);
 
     private void Check()
     {
@@ -259,11 +260,11 @@ internal sealed class ServerSettings
             if (_values.Number(flag) < min)
                 throw new SettingsException($"--{flag} must be at least {min} (set to {_values.Number(flag)})");
         }
-        if ((BackupFlags.Mistake(_values)
-            ?? Folders.Select(flag => PathText.MistakeUnlessPresent($"--{flag}", _values.Path(flag))).FirstOrDefault(found => found is not null))
-            is { } mistake)
+        if ((BackupFlags.Validate(_values)
+            ?? Folders.Select(flag => PathText.FindErrorUnlessExists($"--{flag}", _values.Path(flag))).FirstOrDefault(found => found is not null))
+            is { } error)
         {
-            throw new SettingsException(mistake);
+            throw new SettingsException(error);
         }
         if (_values.Text("proxy") is not ("off" or ""))
             throw new SettingsException("--proxy is not supported by this server");

@@ -5,7 +5,7 @@ namespace RaftKv.Cli.Settings;
 /// <summary>Reads <c>--auth-token</c>: simple, or jwt and its options after commas.</summary>
 internal static class TokenSettings
 {
-    private static readonly string[] Known = ["sign-method", "priv-key", "pub-key", "ttl"];
+    private static readonly string[] KnownOptions = ["sign-method", "priv-key", "pub-key", "ttl"];
 
     /// <returns>The options; null for simple tokens.</returns>
     public static JwtOptions? Read(string text)
@@ -19,8 +19,8 @@ internal static class TokenSettings
         Dictionary<string, string> options = [];
         foreach (string[] option in parts.Skip(1).Select(part => part.Split('=', 2)))
         {
-            if (option.Length < 2 || !Known.Contains(option[0]))
-                throw new SettingsException($"--auth-token has an unknown option; the options are {string.Join(", ", Known)}");
+            if (option.Length < 2 || !KnownOptions.Contains(option[0]))
+                throw new SettingsException($"--auth-token has an unknown option; the options are {string.Join(", ", KnownOptions)}");
             options[option[0]] = option[1];
         }
         return new JwtOptions

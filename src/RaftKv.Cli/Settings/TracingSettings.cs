@@ -8,8 +8,8 @@ namespace RaftKv.Cli.Settings;
 /// <param name="Collector">The collector, which receives OTLP over gRPC.</param>
 /// <param name="Service">The service's name in traces.</param>
 /// <param name="Instance">This member's instance ID in traces, or null.</param>
-/// <param name="Share">The fraction of calls to sample among those that the client does not trace.</param>
-internal sealed record TracingSettings(Uri Collector, string Service, string? Instance, double Share)
+/// <param name="SamplingRatio">The fraction of calls to sample among those that the client does not trace.</param>
+internal sealed record TracingSettings(Uri Collector, string Service, string? Instance, double SamplingRatio)
 {
     private const int Million = 1_000_000;
 
@@ -33,7 +33,7 @@ internal sealed record TracingSettings(Uri Collector, string Service, string? In
     /// <summary>Sends traces until the result is disposed of.</summary>
     public IDisposable Start() => Sdk.CreateTracerProviderBuilder()
         .AddSource("RaftKv.*")
-        .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(Share)))
+        .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(SamplingRatio)))
         .ConfigureResource(resource => resource.AddService(Service, autoGenerateServiceInstanceId: false, serviceInstanceId: Instance))
         .AddOtlpExporter(exporter => exporter.Endpoint = Collector)
         .Build();

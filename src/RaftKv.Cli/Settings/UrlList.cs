@@ -8,7 +8,7 @@ internal static class UrlList
     private static readonly string[] Schemes = ["http", "https", "unix", "unixs"];
 
     /// <summary>Validates a list. Returns the error message in etcd's wording, or null.</summary>
-    public static string? Mistake(string text)
+    public static string? Validate(string text)
     {
         foreach (string url in Split(text))
         {
@@ -16,11 +16,11 @@ internal static class UrlList
                 return $"URL scheme must be http, https, unix, or unixs: {url}";
             if (parsed.Scheme is "unix" or "unixs")
                 continue;
-            string place = url[(parsed.Scheme.Length + 3)..].TrimEnd('/');
-            if (place.Contains('/', StringComparison.Ordinal))
+            string authority = url[(parsed.Scheme.Length + 3)..].TrimEnd('/');
+            if (authority.Contains('/', StringComparison.Ordinal))
                 return $"URL must not contain a path: {url}";
-            int colon = place.LastIndexOf(':');
-            if (colon < 0 || place.EndsWith(']') || !ushort.TryParse(place[(colon + 1)..], out _))
+            int colon = authority.LastIndexOf(':');
+            if (colon < 0 || authority.EndsWith(']') || !ushort.TryParse(authority[(colon + 1)..], out _))
                 return $"URL address does not have the form \"host:port\": {url}";
         }
         return null;
@@ -35,7 +35,7 @@ internal static class UrlList
         url.StartsWith("https", StringComparison.Ordinal) || url.StartsWith("unixs", StringComparison.Ordinal);
 
     /// <summary>Returns the address to bind for a URL. The host must be an IP address or localhost.</summary>
-    public static IPEndPoint ToListen(string url)
+    public static IPEndPoint ToListenAddress(string url)
     {
         Uri parsed = new(url);
         if (parsed.Scheme is "unix" or "unixs")
@@ -48,7 +48,7 @@ internal static class UrlList
     }
 
     /// <summary>Returns the address to dial for a URL.</summary>
-    public static EndPoint ToReach(string url)
+    public static EndPoint ToDialAddress(string url)
     {
         Uri parsed = new(url);
         if (parsed.IdnHost == "localhost")

@@ -31,11 +31,11 @@ internal sealed class BackupFolder
     /// <exception cref="IOException">There is no backup, or a file is damaged or missing.</exception>
     public static void Examine(BackupSource source, string format, ToolOutput output, CancellationToken cancellationToken)
     {
-        string folder = source.Place;
+        string folder = source.Location;
         BackupReport report = BackupReport.Examine(
-            BackupSource.Reader(BackupReader.TargetOf(folder, null), output, cancellationToken).With(source.Keys),
+            BackupSource.Reader(BackupReader.TargetOf(folder, null), output, cancellationToken).WithKeys(source.Keys),
             (done, total) => output.Progress("checking", done, total));
-        JsonObject found = new()
+        JsonObject summary = new()
         {
             ["restorable"] = new JsonArray([.. report.Ranges.Select(range => new JsonObject
             {
@@ -47,7 +47,7 @@ internal sealed class BackupFolder
             })]),
             ["defects"] = new JsonArray([.. report.Defects.Select(defect => JsonValue.Create(defect))]),
         };
-        output.Report(format, found, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
+        output.Report(format, summary, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
             + $"{range.LastRevision}, saved from {Text(range.FirstTime)} to {Text(range.LastTime)}").Concat(report.Defects));
         if (report.Ranges.Count == 0)
             throw new IOException($"{UrlText.Redact(folder)} is a directory, and holds no backup that can be restored.");
@@ -64,12 +64,13 @@ internal sealed class BackupFolder
     /// <summary>
     /// Refuses to restore only one of several members. The folder may change before the next member is restored, so the members' states could differ.
     /// </summary>
-    public static void RequireAllAtOnce(Option one, bool isOneOfSeveral)
+    public static void RequireAllAtOnce(Option memberOption, bool isOneOfSeveral)
     {
         if (isOneOfSeveral)
         {
             throw new SettingsException("a backup folder is restored for all members at once, so that they are identical; "
-                + $"remove {one.Name} and copy each directory to its machine, or start the members with empty directories and the restore setting");
+                + $"remove {memberOption.Name} and copy each directory to its machine, "
+                + "or start the members with empty directories and the restore setting");
         }
     }
 
@@ -78,13 +79,14 @@ internal sealed class BackupFolder
     /// <param name="self">The member that owns the directory.</param>
     /// <param name="members">All initial members.</param>
     /// <param name="restore">Creates the store, and returns its revision.</param>
-    public static long MakeServer(string directory, EtcdMemberInfo self, EtcdMemberInfo[] members, Func<KeyValueStoreOptions, long> restore)
+    public static long CreateServerDirectory(
+        string directory, EtcdMemberInfo self, EtcdMemberInfo[] members, Func<KeyValueStoreOptions, long> restore)
     {
         MemberIdentity identity = new(
             IdentityResolver.FirstStoreName,
             EtcdIds.Node(self.Id).Value,
             false,
-            members.ToDictionary(member => EtcdIds.Node(member.Id).Value, member => MemberEndPoint.Format(UrlList.ToReach(member.PeerUrls[0]))))
+            members.ToDictionary(member => EtcdIds.Node(member.Id).Value, member => MemberEndPoint.Format(UrlList.ToDialAddress(member.PeerUrls[0]))))
         {
             FounderUrls = members.ToDictionary(member => member.Id, member => member.PeerUrls.ToArray()),
         };
@@ -114,8 +116,8 @@ internal sealed class BackupFolder
     {
         if (!source.IsFolder)
         {
-            return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } given
-                ? throw new SettingsException($"{given.Name} applies only to a backup folder, and {source.Place} is not a backup folder")
+            return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } setOption
+                ? throw new SettingsException($"{setOption.Name} applies only to a backup folder, and {source.Location} is not a backup folder")
                 : null;
         }
         if (parsed.GetValue(_revision) <= 0)
@@ -124,7 +126,7 @@ internal sealed class BackupFolder
             throw new SettingsException("give either --revision or --time");
         RestoreOptions options = new()
         {
-            Folder = source.Place,
+            Folder = source.Location,
             Revision = parsed.GetValue(_revision) ?? 0,
             Time = FlagValues.Time(_time.Name, parsed.GetValue(_time)),
             History = parsed.GetValue(_history),

@@ -7,30 +7,30 @@ using RaftKv.Encryption;
 namespace RaftKv.Cli.Snapshots;
 
 /// <summary>A command's input: a backup folder or a single file, on disk or in a bucket. A file is downloaded and decrypted first.</summary>
-internal sealed class BackupSource(string place, bool isFolder, BackupKeys keys, DirectoryInfo? download = null) : IDisposable
+internal sealed class BackupSource(string location, bool isFolder, BackupKeys keys, DirectoryInfo? download = null) : IDisposable
 {
     private UnwrappedFile? _decrypted;
 
     /// <summary>A local path, or the URL of a folder.</summary>
-    public string Place => _decrypted?.Path ?? place;
+    public string Location => _decrypted?.Path ?? location;
 
     public bool IsFolder => isFolder;
 
     public BackupKeys Keys => keys;
 
     /// <exception cref="SettingsException">It is one file of a backup chain, which cannot be used alone.</exception>
-    public static BackupSource Open(string given, BackupKeys keys, ToolOutput output, CancellationToken cancellationToken)
+    public static BackupSource Open(string pathOrUrl, BackupKeys keys, ToolOutput output, CancellationToken cancellationToken)
     {
-        if (!BucketUrl.Is(given))
+        if (!BucketUrl.IsBucketUrl(pathOrUrl))
         {
-            if (Directory.Exists(given))
-                return new BackupSource(given, isFolder: true, keys);
-            RequireNoPartOfChain(given, Path.GetFileName(given), () => Path.GetDirectoryName(Path.GetFullPath(given)));
-            return new BackupSource(given, isFolder: false, keys) { _decrypted = UnwrappedFile.Open(given, given, keys) };
+            if (Directory.Exists(pathOrUrl))
+                return new BackupSource(pathOrUrl, isFolder: true, keys);
+            RequireNoPartOfChain(pathOrUrl, Path.GetFileName(pathOrUrl), () => Path.GetDirectoryName(Path.GetFullPath(pathOrUrl)));
+            return new BackupSource(pathOrUrl, isFolder: false, keys) { _decrypted = UnwrappedFile.Open(pathOrUrl, pathOrUrl, keys) };
         }
         // Buckets have no directories, so a URL counts as a folder if any object has it as a prefix.
-        if (BucketFile.Of(given) is not { } file || Reader(BucketUrl.Open(given), output, cancellationToken).List().Count > 0)
-            return new BackupSource(given, isFolder: true, keys);
+        if (BucketFile.FromUrl(pathOrUrl) is not { } file || Reader(BucketUrl.Open(pathOrUrl), output, cancellationToken).List().Count > 0)
+            return new BackupSource(pathOrUrl, isFolder: true, keys);
         RequireNoPartOfChain(file.ToString(), file.Name, file.Folder.ToString);
         DirectoryInfo download = ScratchFolder.Create("download");
         try
@@ -47,7 +47,8 @@ internal sealed class BackupSource(string place, bool isFolder, BackupKeys keys,
     }
 
     /// <summary>Reports the progress and the retries of a restore on the error stream.</summary>
-    public static RestoreReporter Reporter(ToolOutput output) => new(TimeProvider.System, step => output.Note($"The restore {step}."), output.Note);
+    public static RestoreReporter Reporter(ToolOutput output) =>
+        new(TimeProvider.System, step => output.WriteNotice($"The restore {step}."), output.WriteNotice);
 
     public static BackupReader Reader(IBackupTarget target, ToolOutput output, CancellationToken cancellationToken) =>
         new(target, TimeProvider.System, Reporter(output), cancellationToken);

@@ -7,7 +7,7 @@ namespace RaftKv.Cli.Snapshots;
 internal sealed record BucketFile(IBackupTarget Folder, string Name)
 {
     /// <summary>Returns the file that a URL names, or null if the URL ends in a bucket or a slash.</summary>
-    public static BucketFile? Of(string url)
+    public static BucketFile? FromUrl(string url)
     {
         Uri parsed = new(url);
         // In an HTTP URL, the first path segment is the container.
@@ -45,9 +45,9 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
             using FileStream copy = PrivateFiles.Create(path);
             folder.Copy(Name, copy);
         }
-        catch (InvalidDataException unusable)
+        catch (InvalidDataException error)
         {
-            throw new IOException($"{this} cannot be read: {unusable.Message}", unusable);
+            throw new IOException($"{this} cannot be read: {error.Message}", error);
         }
         catch (FileNotFoundException)
         {

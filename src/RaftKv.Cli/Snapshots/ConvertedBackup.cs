@@ -17,7 +17,7 @@ internal sealed class ConvertedBackup : IDisposable
     /// <summary>The snapshot's file.</summary>
     public string Snapshot => Path.Combine(_folder.FullName, "snapshot.db");
 
-    public static async Task<ConvertedBackup> MakeAsync(string backup, CancellationToken cancellationToken)
+    public static async Task<ConvertedBackup> CreateAsync(string backup, CancellationToken cancellationToken)
     {
         ConvertedBackup converted = new();
         try

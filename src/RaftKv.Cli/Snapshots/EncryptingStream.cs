@@ -13,7 +13,7 @@ internal sealed class EncryptingStream(Stream file, BackupKey key) : SequentialS
     // The first write shows whether the download is already encrypted, because a member sends that header in one piece.
     public override void Write(ReadOnlySpan<byte> buffer)
     {
-        if (_isEncrypted is null && (_isEncrypted = buffer.StartsWith(EncryptedFormat.Start)) == false)
+        if (_isEncrypted is null && (_isEncrypted = buffer.StartsWith(EncryptedFormat.Magic)) == false)
             file.Write(_encryptor.Header.Span);
         if (_isEncrypted == true)
             file.Write(buffer);

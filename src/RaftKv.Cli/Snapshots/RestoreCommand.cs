@@ -50,7 +50,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
     };
 
     // Accepted but unused, because --initial-cluster already has the URL.
-    private readonly Option<string?> _own = new("--initial-advertise-peer-urls") { Hidden = true };
+    private readonly Option<string?> _advertiseUrls = new("--initial-advertise-peer-urls") { Hidden = true };
 
     private readonly Option<bool> _isEmbedded = new("--embedded") { Description = "create directories for an application instead of for servers" };
 
@@ -69,52 +69,54 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
             + $"for folders and applications, the default is {StoreRecovery.RevisionBump}",
     };
 
-    private readonly Option<bool> _mark = new("--mark-compacted")
+    private readonly Option<bool> _markCompacted = new("--mark-compacted")
     {
         Description = "required with --bump-revision: marks the earlier history as compacted",
     };
-    private readonly Option<string> _format = ToolOutput.Format();
+    private readonly Option<string> _format = ToolOutput.FormatOption();
 
     public Command Create()
     {
         Command command = new("restore", "create the data directories of a new cluster from a snapshot or a backup")
         {
-            _file, _folder, _log, _name, _cluster, _token, _own, _isEmbedded, _clusterId, _members, _nodeId, _skipsDigest, _bump, _mark, _format,
+            _file, _folder, _log, _name, _cluster, _token, _advertiseUrls, _isEmbedded, _clusterId, _members, _nodeId, _skipsDigest, _bump,
+            _markCompacted, _format,
         };
         _backups.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            RequireFittingFlags(parsed);
+            ValidateFlags(parsed);
             using BackupSource source = BackupSource.Open(parsed.GetValue(_file)!, keys.Read(parsed), output, cancellationToken);
-            if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
+            if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_bump) > 0 != parsed.GetValue(_markCompacted))
                 throw new SettingsException("--bump-revision and --mark-compacted must be given together");
             RestorePoint? point = _backups.Find(parsed, source, output, cancellationToken);
             try
             {
-                (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded) ? ForApplications(parsed, source.Place, point)
-                    : point is not null ? ForServers(parsed, point)
-                    : (await ForServersAsync(parsed, source.Place, cancellationToken), null);
+                (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded)
+                    ? RestoreApplications(parsed, source.Location, point)
+                    : point is not null ? RestoreServers(parsed, point)
+                    : (await RestoreServersAsync(parsed, source.Location, cancellationToken), null);
                 output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision, BackupFolder.Describe(point));
             }
-            catch (RaftKvException failure) when (StoreBackupFile.IsOne(source.Place) && failure.InnerException is StorageCorruptException)
+            catch (RaftKvException failure) when (StoreBackupFile.IsStoreBackup(source.Location) && failure.InnerException is StorageCorruptException)
             {
                 throw new IOException(
-                    $"{UrlText.RedactOne(parsed.GetValue(_file)!)} is damaged ({failure.Message.TrimEnd('.')}). Use another backup; "
+                    $"{UrlText.RedactUrl(parsed.GetValue(_file)!)} is damaged ({failure.Message.TrimEnd('.')}). Use another backup; "
                     + "raftkv salvage copies what is readable.", failure);
             }
         });
         return keys.AddTo(command);
     }
 
-    private void RequireFittingFlags(ParseResult parsed)
+    private void ValidateFlags(ParseResult parsed)
     {
         bool isEmbedded = parsed.GetValue(_isEmbedded);
-        Option[] foreign = isEmbedded ? [_log, _name, _cluster, _token, _own] : [_clusterId, _members, _nodeId];
-        if (Array.Find(foreign, option => parsed.GetResult(option) is { Implicit: false }) is { } given)
+        Option[] inapplicable = isEmbedded ? [_log, _name, _cluster, _token, _advertiseUrls] : [_clusterId, _members, _nodeId];
+        if (Array.Find(inapplicable, option => parsed.GetResult(option) is { Implicit: false }) is { } setOption)
         {
             throw new SettingsException(isEmbedded
-                ? $"{given.Name} is for servers; for an application, use --cluster-id, --members and --node-id"
-                : $"{given.Name} is for applications; add --embedded");
+                ? $"{setOption.Name} is for servers; for an application, use --cluster-id, --members and --node-id"
+                : $"{setOption.Name} is for applications; add --embedded");
         }
         if (parsed.GetValue(_bump) is < 0 or > BumpMax)
             throw new SettingsException($"--bump-revision must be 0 to {BumpMax}");
@@ -133,13 +135,13 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
                 PeerUrls = [.. member.Value],
             }),
         ];
-        EtcdMemberInfo? self = parsed.GetValue(_name) is not { } one
+        EtcdMemberInfo? self = parsed.GetValue(_name) is not { } name
             ? null
-            : Array.Find(members, member => member.Name == one) ?? throw new SettingsException($"--initial-cluster has no member \"{one}\"");
+            : Array.Find(members, member => member.Name == name) ?? throw new SettingsException($"--initial-cluster has no member \"{name}\"");
         return (members, self);
     }
 
-    private (IReadOnlyList<string> Directories, long? Revision) ForServers(ParseResult parsed, RestorePoint point)
+    private (IReadOnlyList<string> Directories, long? Revision) RestoreServers(ParseResult parsed, RestorePoint point)
     {
         (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
         BackupFolder.RequireAllAtOnce(_name, self is not null && members.Length > 1);
@@ -147,62 +149,64 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
             RestoredLog.Plan(log, members.Length);
         string folder = parsed.GetValue(_folder)!;
         string[] directories = [.. members.Select(member => members.Length == 1 ? folder : Path.Combine(folder, member.Name))];
-        if (Array.Find(directories, directory => DataLayout.HoldsMember(directory) || DataLayout.IsStore(directory)) is { } taken)
-            throw new IOException($"{taken} holds the data of a member; specify a directory that does not exist yet.");
+        if (Array.Find(directories, directory => DataLayout.ContainsMember(directory) || DataLayout.IsStore(directory)) is { } occupied)
+            throw new IOException($"{occupied} holds the data of a member; specify a directory that does not exist yet.");
         long revision = 0;
         foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
-            revision = BackupFolder.MakeServer(directory, member, members, options => Restore(parsed, point, options));
-        if (LogFolder.Of(folder, parsed.GetValue(_log)) is { } place)
-            PrivateFiles.CreateDirectory(place);
+            revision = BackupFolder.CreateServerDirectory(directory, member, members, options => Restore(parsed, point, options));
+        if (LogFolder.GetPath(folder, parsed.GetValue(_log)) is { } logPath)
+            PrivateFiles.CreateDirectory(logPath);
         return (directories, revision);
     }
 
     private long Restore(ParseResult parsed, RestorePoint point, KeyValueStoreOptions options) =>
         point.Restore(options, parsed.GetValue(_bump) ?? StoreRecovery.RevisionBump, (done, total) => output.Progress("restoring", done, total));
 
-    private async Task<IReadOnlyList<string>> ForServersAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
+    private async Task<IReadOnlyList<string>> RestoreServersAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
     {
         string folder = parsed.GetValue(_folder)!;
         (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
-        RestoredLog? log = parsed.GetValue(_log) is { } place ? RestoredLog.Plan(place, self is null ? members.Length : 1) : null;
+        RestoredLog? log = parsed.GetValue(_log) is { } logPath ? RestoredLog.Plan(logPath, self is null ? members.Length : 1) : null;
         ulong clusterId = EtcdIds.Cluster(members.Select(member => member.Id));
-        using ConvertedBackup? converted = StoreBackupFile.IsOne(file) ? await ConvertedBackup.MakeAsync(file, cancellationToken) : null;
+        using ConvertedBackup? converted = StoreBackupFile.IsStoreBackup(file) ? await ConvertedBackup.CreateAsync(file, cancellationToken) : null;
         using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(
             converted?.Snapshot ?? file, !parsed.GetValue(_skipsDigest), parsed.GetValue(_bump) ?? 0,
             (done, total) => output.Progress("checking", done, total));
-        void Tell(long done, long total) => output.Progress("restoring", done, total);
-        IReadOnlyList<string> directories = self is null ? EtcdFolders.Write(folder, clusterId, members, snapshot, Tell) : [folder];
+        void ReportProgress(long done, long total) => output.Progress("restoring", done, total);
+        IReadOnlyList<string> directories = self is null ? EtcdFolders.Write(folder, clusterId, members, snapshot, ReportProgress) : [folder];
         if (self is not null)
-            EtcdDirectoryWriter.Write(folder, clusterId, self.Id, members, snapshot, Tell);
-        log?.TakeFrom(directories[0]);
+            EtcdDirectoryWriter.Write(folder, clusterId, self.Id, members, snapshot, ReportProgress);
+        log?.MoveFrom(directories[0]);
         return directories;
     }
 
-    private (IReadOnlyList<string> Directories, long? Revision) ForApplications(ParseResult parsed, string file, RestorePoint? point)
+    private (IReadOnlyList<string> Directories, long? Revision) RestoreApplications(ParseResult parsed, string file, RestorePoint? point)
     {
         string folder = parsed.GetValue(_folder)!;
         long bump = parsed.GetValue(_bump) ?? StoreRecovery.RevisionBump;
         IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers(parsed.GetValue(_members) ?? "");
-        NodeId[] made = parsed.GetValue(_nodeId) is { } one ? [new NodeId(one)] : members.Count > 0 ? [.. members.Keys.Order()] : [new NodeId(1)];
-        if (members.Count > 0 && !members.ContainsKey(made[0]))
-            throw new SettingsException($"--members has no member {made[0]}");
-        string[] directories = [.. made.Select(member => made.Length == 1 ? folder : Path.Combine(folder, member.ToString()))];
-        if (Array.Find(directories, DataLayout.HoldsMember) is { } taken)
-            throw new IOException($"{taken} holds the data of a server; specify a directory that does not exist yet.");
-        BackupFolder.RequireAllAtOnce(_nodeId, point is not null && made.Length < members.Count);
-        bool isBackup = point is null && StoreBackupFile.IsOne(file);
+        NodeId[] nodeIds = parsed.GetValue(_nodeId) is { } nodeId
+            ? [new NodeId(nodeId)]
+            : members.Count > 0 ? [.. members.Keys.Order()] : [new NodeId(1)];
+        if (members.Count > 0 && !members.ContainsKey(nodeIds[0]))
+            throw new SettingsException($"--members has no member {nodeIds[0]}");
+        string[] directories = [.. nodeIds.Select(member => nodeIds.Length == 1 ? folder : Path.Combine(folder, member.ToString()))];
+        if (Array.Find(directories, DataLayout.ContainsMember) is { } occupied)
+            throw new IOException($"{occupied} holds the data of a server; specify a directory that does not exist yet.");
+        BackupFolder.RequireAllAtOnce(_nodeId, point is not null && nodeIds.Length < members.Count);
+        bool isBackup = point is null && StoreBackupFile.IsStoreBackup(file);
         using EtcdSnapshotFile? snapshot = isBackup || point is not null
             ? null
             : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipsDigest), 0, (done, total) => output.Progress("checking", done, total));
         long revision = 0;
-        for (int at = 0; at < made.Length; at++)
+        for (int index = 0; index < nodeIds.Length; index++)
         {
-            output.Progress("restoring", at, made.Length);
+            output.Progress("restoring", index, nodeIds.Length);
             KeyValueStoreOptions options = new()
             {
-                DataDirectory = directories[at],
+                DataDirectory = directories[index],
                 ClusterId = parsed.GetValue(_clusterId)!,
-                NodeId = made[at],
+                NodeId = nodeIds[index],
                 Members = members,
                 // Nothing listens during a restore, but options with members require a listen address.
                 Listen = members.Count > 0 ? new IPEndPoint(IPAddress.Loopback, 0) : null,
@@ -212,19 +216,19 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
                 : backup is null ? EtcdTakeover.Restore(snapshot!, options, bump)
                 : StoreRecovery.Restore(options, backup, bump);
         }
-        output.Progress("restoring", made.Length, made.Length);
+        output.Progress("restoring", nodeIds.Length, nodeIds.Length);
         return (directories, revision);
     }
 
-    private static IReadOnlyDictionary<NodeId, EndPoint> ReadMembers(string given)
+    private static IReadOnlyDictionary<NodeId, EndPoint> ReadMembers(string text)
     {
         try
         {
-            return MemberEndPoint.ParseMembers(given);
+            return MemberEndPoint.ParseMembers(text);
         }
-        catch (FormatException wrong)
+        catch (FormatException error)
         {
-            throw new SettingsException($"--members cannot be read: {wrong.Message}");
+            throw new SettingsException($"--members cannot be read: {error.Message}");
         }
     }
 }

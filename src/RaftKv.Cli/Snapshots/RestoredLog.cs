@@ -6,30 +6,31 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary>Moves a restored server's log to its <c>--wal-dir</c>. A server with that flag looks for the log nowhere else.</summary>
 internal sealed class RestoredLog
 {
-    private readonly string _place;
+    private readonly string _walDirectory;
 
-    private RestoredLog(string place) => _place = place;
+    private RestoredLog(string walDirectory) => _walDirectory = walDirectory;
 
     /// <summary>Checks that the directory can take the log. Call it before anything is written.</summary>
-    public static RestoredLog Plan(string place, int members)
+    public static RestoredLog Plan(string walDirectory, int members)
     {
         if (members > 1)
             throw new SettingsException("--wal-dir is for one member; select the member with --name");
-        if (Directory.Exists(place) && Directory.EnumerateFileSystemEntries(place).Any(entry => Path.GetFileName(entry) != "lost+found"))
-            throw new IOException($"{place} is not empty; empty it, or specify another --wal-dir.");
-        return new RestoredLog(place);
+        if (Directory.Exists(walDirectory)
+            && Directory.EnumerateFileSystemEntries(walDirectory).Any(entry => Path.GetFileName(entry) != "lost+found"))
+            throw new IOException($"{walDirectory} is not empty; empty it, or specify another --wal-dir.");
+        return new RestoredLog(walDirectory);
     }
 
     /// <summary>Moves the log out of a newly restored directory. The log is small: it has one entry per member.</summary>
-    public void TakeFrom(string dataDirectory)
+    public void MoveFrom(string dataDirectory)
     {
         string inner = Path.Combine(DataLayout.Member(dataDirectory), "wal");
-        if (Path.GetRelativePath(inner, _place) == ".")
+        if (Path.GetRelativePath(inner, _walDirectory) == ".")
             return;
-        PrivateFiles.CreateDirectory(_place);
+        PrivateFiles.CreateDirectory(_walDirectory);
         foreach (string file in Directory.GetFiles(inner))
         {
-            PrivateFiles.Write(Path.Combine(_place, Path.GetFileName(file)), File.ReadAllBytes(file));
+            PrivateFiles.Write(Path.Combine(_walDirectory, Path.GetFileName(file)), File.ReadAllBytes(file));
             BusyFiles.Delete(file);
         }
         PrivateFiles.FlushDirectory(inner);

@@ -26,20 +26,21 @@ internal static class SnapshotCommands
     private static Command Save(ToolOutput output, ClusterOptions options, BackupKeyFiles keys)
     {
         Argument<string> file = new("file") { Description = "the path or URL of the file to write; it is written atomically" };
-        Option<bool> isStale = new("--serializable")
+        Option<bool> allowStale = new("--serializable")
         {
             Description = "applications: save the member's local copy; works without a quorum, but may be stale",
         };
-        Command command = new("save", "save the data of a running member to a file") { file, isStale };
+        Command command = new("save", "save the data of a running member to a file") { file, allowStale };
         return options.Bind(keys.AddTo(command), async (cluster, parsed, format, cancellationToken) =>
         {
             string path = parsed.GetValue(file)!;
-            void Tell(long done, long total) => output.Progress("saving", done, total);
+            void ReportProgress(long done, long total) => output.Progress("saving", done, total);
             BackupKey? key = keys.Read(parsed).Current;
             async Task FillAsync(FileStream part)
             {
                 await using EncryptingStream? encrypted = key is null ? null : new(part, key);
-                await cluster.BackupAsync(encrypted ?? (Stream)part, parsed.GetValue(isStale), Tell, cancellationToken).ConfigureAwait(false);
+                await cluster.BackupAsync(
+                    encrypted ?? (Stream)part, parsed.GetValue(allowStale), ReportProgress, cancellationToken).ConfigureAwait(false);
                 encrypted?.Complete();
             }
             long bytes;
@@ -56,22 +57,23 @@ internal static class SnapshotCommands
         });
     }
 
-    private static async Task<(string Place, long Bytes)> WriteAsync(string place, Func<FileStream, Task> fill, CancellationToken cancellationToken)
+    private static async Task<(string Location, long Bytes)> WriteAsync(
+        string location, Func<FileStream, Task> fill, CancellationToken cancellationToken)
     {
-        if (BucketUrl.Is(place))
+        if (BucketUrl.IsBucketUrl(location))
         {
-            BucketFile file = BucketFile.Of(place)
-                ?? throw new SettingsException($"{UrlText.Redact(place)} has no file name; end its path with a name, such as a.db");
+            BucketFile file = BucketFile.FromUrl(location)
+                ?? throw new SettingsException($"{UrlText.Redact(location)} has no file name; end its path with a name, such as a.db");
             return (file.ToString(), await file.UploadAsync(fill, cancellationToken).ConfigureAwait(false));
         }
-        await AtomicFile.WriteAsync(place, fill).ConfigureAwait(false);
-        return (place, new FileInfo(place).Length);
+        await AtomicFile.WriteAsync(location, fill).ConfigureAwait(false);
+        return (location, new FileInfo(location).Length);
     }
 
     private static Command Status(ToolOutput output, BackupKeyFiles keys)
     {
         Argument<string> file = new("file") { Description = "path or URL of an etcd snapshot or database, a backup, or a backup folder" };
-        Option<string> format = ToolOutput.Format();
+        Option<string> format = ToolOutput.FormatOption();
         Command command = new("status", "summarize a snapshot or a backup") { file, format };
         command.SetAction((parsed, cancellationToken) => Task.Run(() =>
         {
@@ -81,12 +83,12 @@ internal static class SnapshotCommands
                 BackupFolder.Examine(source, parsed.GetValue(format)!, output, cancellationToken);
                 return;
             }
-            if (StoreBackupFile.IsOne(source.Place))
+            if (StoreBackupFile.IsStoreBackup(source.Location))
             {
-                output.Write(parsed.GetValue(format)!, Examine(source.Place, output));
+                output.Write(parsed.GetValue(format)!, Examine(source.Location, output));
                 return;
             }
-            using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(source.Place, requiresDigest: false);
+            using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(source.Location, requiresDigest: false);
             EtcdSnapshotStatus status = snapshot.Examine();
             if (parsed.GetValue(format) == "json")
             {

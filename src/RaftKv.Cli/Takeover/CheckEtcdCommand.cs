@@ -21,15 +21,15 @@ internal static class CheckEtcdCommand
         Option<string> folder = new("--data-dir") { Description = "the data directory of an etcd", Required = true };
         Option<string?> logFolder = new("--wal-dir") { Description = "etcd's log directory, if it is separate" };
         Option<long> quota = new("--quota-backend-bytes") { Description = "the server's quota; 0 for the default of 2 GiB, negative for none" };
-        Option<bool> activates = new("--activate-formats")
+        Option<bool> activateFormats = new("--activate-formats")
         {
             Description = "false if the server will run with --activate-formats=false",
             DefaultValueFactory = _ => true,
         };
-        Option<string> format = ToolOutput.Format();
+        Option<string> format = ToolOutput.FormatOption();
         Command command = new("check-etcd", "check that an etcd member can be taken over; changes nothing, and etcd may be running")
         {
-            folder, logFolder, quota, activates, format,
+            folder, logFolder, quota, activateFormats, format,
         };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
@@ -43,8 +43,9 @@ internal static class CheckEtcdCommand
                     : EtcdDirectory.Open(directory, log);
                 string store = Path.Combine(scratch, "store");
                 EtcdSummary summary =
-                    StoreBuilder.Build(source, store, new IPEndPoint(IPAddress.Loopback, 0), TimeSpan.Zero, parsed.GetValue(activates), null);
-                StoreBuilder.RequireQuota(summary, QuotaBytes(parsed.GetValue(quota), source), parsed.GetValue(activates));
+                    TakeoverStoreBuilder.Build(
+                        source, store, new IPEndPoint(IPAddress.Loopback, 0), TimeSpan.Zero, parsed.GetValue(activateFormats), null);
+                TakeoverStoreBuilder.RequireQuota(summary, QuotaBytes(parsed.GetValue(quota), source), parsed.GetValue(activateFormats));
                 output.Write(parsed.GetValue(format)!, Describe(source, summary, store));
             }
             catch (EtcdFileException e)
@@ -60,10 +61,10 @@ internal static class CheckEtcdCommand
     }
 
     // A database beyond the default quota shows that etcd has a larger one, which its files do not record.
-    private static long QuotaBytes(long given, EtcdDirectory source)
+    private static long QuotaBytes(long configured, EtcdDirectory source)
     {
-        long usual = new EtcdApiOptions().QuotaBytes;
-        return given != 0 ? given : new FileInfo(source.Database.Path).Length > usual ? -1 : usual;
+        long defaultQuota = new EtcdApiOptions().QuotaBytes;
+        return configured != 0 ? configured : new FileInfo(source.Database.Path).Length > defaultQuota ? -1 : defaultQuota;
     }
 
     private static bool IsInUse(string database)
@@ -84,15 +85,15 @@ internal static class CheckEtcdCommand
     private static async Task<EtcdDirectory> CopyRunningAsync(
         string directory, string? log, EtcdConnection member, string scratch, CancellationToken cancellationToken)
     {
-        using EtcdConnection asked = member;
+        using EtcdConnection connection = member;
         string database = DataLayout.EtcdDatabase(scratch);
-        StoreCopy.Copy(Path.GetDirectoryName(DataLayout.EtcdDatabase(directory))!, Path.GetDirectoryName(database)!, "*.snap");
-        ulong answering;
+        OfflineStoreCopy.Copy(Path.GetDirectoryName(DataLayout.EtcdDatabase(directory))!, Path.GetDirectoryName(database)!, "*.snap");
+        ulong responderId;
         try
         {
-            answering = (await asked.GetStatusAsync(cancellationToken).ConfigureAwait(false)).Id;
+            responderId = (await connection.GetStatusAsync(cancellationToken).ConfigureAwait(false)).Id;
             await using FileStream file = PrivateFiles.Create(database);
-            await asked.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
+            await connection.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
         }
         catch (IOException e)
         {
@@ -100,11 +101,11 @@ internal static class CheckEtcdCommand
                 $"etcd is running on {directory}, so its database must be fetched over the API; give its URL in --endpoints. {e.Message}", e);
         }
         string copiedLog = Path.Combine(DataLayout.Member(scratch), "wal");
-        StoreCopy.Copy(log ?? Path.Combine(DataLayout.Member(directory), "wal"), copiedLog, "*.wal");
+        OfflineStoreCopy.Copy(log ?? Path.Combine(DataLayout.Member(directory), "wal"), copiedLog, "*.wal");
         ulong owner = EtcdFiles.Log.EtcdLog.Read(copiedLog, static _ => false).NodeId;
-        return owner == answering
+        return owner == responderId
             ? EtcdDirectory.Open(scratch)
-            : throw new IOException($"{asked.Url} is member {answering:x}, but {directory} belongs to member {owner:x}; "
+            : throw new IOException($"{connection.Url} is member {responderId:x}, but {directory} belongs to member {owner:x}; "
                 + "give that member's URL in --endpoints.");
     }
 

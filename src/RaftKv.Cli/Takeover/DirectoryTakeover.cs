@@ -44,7 +44,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
     // Catches a wrong --data-dir. Otherwise an empty member would be bootstrapped next to the intended data.
     private void RequireServerDirectory()
     {
-        if (DataLayout.HoldsMember(_data))
+        if (DataLayout.ContainsMember(_data))
             return;
         if (DataLayout.IsStore(_data))
         {
@@ -52,15 +52,15 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
                 $"{_data} is an application's data directory, not a server's; "
                 + "specify the server's data directory, or create one from a backup with raftkv snapshot restore.");
         }
-        if (Path.Combine(_data, settings.Name) is var own && DataLayout.HoldsMember(own))
-            throw new IOException($"{_data} holds no member, but {own} does; use that as --data-dir.");
+        if (Path.Combine(_data, settings.Name) is var memberDirectory && DataLayout.ContainsMember(memberDirectory))
+            throw new IOException($"{_data} holds no member, but {memberDirectory} does; use that as --data-dir.");
     }
 
     private bool IsStoreAhead()
     {
         if (!File.Exists(DataLayout.EtcdDatabase(_data)))
         {
-            EtcdOrigin.Forget(Store);
+            EtcdOrigin.Delete(Store);
             return true;
         }
         if (MemberIdentityFile.Read(_data) is null)
@@ -69,7 +69,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
                 $"{Store} holds a member's data, but {MemberIdentityFile.Name} is missing; "
                 + $"restore that file, or remove the folder to take over etcd's data in {_etcd} again.");
         }
-        if (EtcdFilesCheck.Recognize(_data, settings.LogDirectory) is not { } origin)
+        if (EtcdFilesCheck.MatchOrigin(_data, settings.LogDirectory) is not { } origin)
             return false;
         if (origin != EtcdOrigin.Read(Store))
             origin.Write(Store);
@@ -86,13 +86,13 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         try
         {
             (EtcdOrigin files, EtcdSummary summary) = Build(source);
-            if (DataLayout.IsStore(Store) && EtcdOrigin.Read(Store) is var known && !await SupersedesAsync(files, known).ConfigureAwait(false))
+            if (DataLayout.IsStore(Store) && EtcdOrigin.Read(Store) is var recorded && !await SupersedesAsync(files, recorded).ConfigureAwait(false))
             {
                 log.Warn("etcd has run on this directory and changed nothing; the store is served as it was", ("etcd-files", _etcd));
-                (files with { State = known?.State }).Write(Store);
+                (files with { State = recorded?.State }).Write(Store);
                 return;
             }
-            StoreBuilder.RequireQuota(summary, settings.QuotaBytes, settings.ActivatesFormats);
+            TakeoverStoreBuilder.RequireQuota(summary, settings.QuotaBytes, settings.ActivatesFormats);
             Migrate();
             if (Directory.Exists(Store))
                 SetAside();
@@ -111,10 +111,10 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         try
         {
             RemoveStaged();
-            EtcdSummary summary = StoreBuilder.Build(
+            EtcdSummary summary = TakeoverStoreBuilder.Build(
                 source, _staged, settings.Peers.Listen[0], settings.LeaseTimeMin, settings.ActivatesFormats,
                 count => log.Info("taking over versions of keys", ("count", count)));
-            EtcdOrigin origin = EtcdOrigin.Of(_data, EtcdOrigin.BackupOf(source), StateSummary.Of(summary));
+            EtcdOrigin origin = EtcdOrigin.Capture(_data, EtcdOrigin.BackupOf(source), StateSummary.Of(summary));
             origin.Write(_staged);
             return (origin, summary);
         }
@@ -127,27 +127,27 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
     }
 
     // A newly restored backup always replaces the store. Files that etcd has run on replace it only if no write is lost.
-    private async Task<bool> SupersedesAsync(EtcdOrigin files, EtcdOrigin? known)
+    private async Task<bool> SupersedesAsync(EtcdOrigin files, EtcdOrigin? recorded)
     {
         if (files.Backup is not null)
-            return files.Backup != known?.Backup;
-        await using StoreCopy ours =
-            await StoreCopy.OpenAsync(Store, settings.LogDirectory, Path.Combine(_staged + ".copies", "ours")).ConfigureAwait(false);
-        if (ours.State == known?.State)
+            return files.Backup != recorded?.Backup;
+        await using OfflineStoreCopy storeCopy =
+            await OfflineStoreCopy.OpenAsync(Store, settings.LogDirectory, Path.Combine(_staged + ".copies", "ours")).ConfigureAwait(false);
+        if (storeCopy.State == recorded?.State)
             return true;
-        if (files.State == known?.State || files.State!.IsEmpty())
+        if (files.State == recorded?.State || files.State!.IsEmpty())
             return false;
-        await using StoreCopy theirs =
-            await StoreCopy.OpenAsync(_staged, null, Path.Combine(_staged + ".copies", "theirs")).ConfigureAwait(false);
-        if (await theirs.ContinuesAsync(ours).ConfigureAwait(false))
+        await using OfflineStoreCopy etcdCopy =
+            await OfflineStoreCopy.OpenAsync(_staged, null, Path.Combine(_staged + ".copies", "theirs")).ConfigureAwait(false);
+        if (await etcdCopy.IsContinuationOfAsync(storeCopy).ConfigureAwait(false))
             return true;
-        string itsLog = LogFolder.Of(_data, settings.LogDirectory) is { } folder && Directory.Exists(folder)
+        string logHint = LogFolder.GetPath(_data, settings.LogDirectory) is { } folder && Directory.Exists(folder)
             ? $" and its log {folder} out of {settings.LogDirectory}"
             : "";
         string flag = settings.LogDirectory is null ? "" : $" --wal-dir={settings.LogDirectory}";
-        return await ours.ContinuesAsync(theirs).ConfigureAwait(false) ? false : throw new IOException(
-            $"both etcd and raftkv have written in {_data}, and their changes cannot be merged: etcd is at revision {theirs.State.Revision}, "
-                + $"raftkv at {ours.State.Revision}. Choose one for all members. For etcd's data, move {Store} out of {_data}{itsLog}; for "
+        return await storeCopy.IsContinuationOfAsync(etcdCopy).ConfigureAwait(false) ? false : throw new IOException(
+            $"both etcd and raftkv have written in {_data}, and their changes cannot be merged: etcd is at revision {etcdCopy.State.Revision}, "
+                + $"raftkv at {storeCopy.State.Revision}. Choose one for all members. For etcd's data, move {Store} out of {_data}{logHint}; for "
                 + $"raftkv's, run raftkv discard-etcd --force --data-dir={_data}{flag}. Nothing was changed.");
     }
 
@@ -155,18 +155,18 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
     private void SetAside()
     {
         string time = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss.fff'Z'", CultureInfo.InvariantCulture);
-        string aside = Path.Combine(_data, RollbackCopies.Superseded, time);
-        PrivateFiles.CreateDirectory(DataLayout.Member(aside));
-        PrivateFiles.Move(Store, DataLayout.InnerStore(aside));
-        log.Warn("the files of etcd are newer than the store, which is set aside; remove it when it is not needed", ("set-aside", aside));
-        if (LogFolder.Of(_data, settings.LogDirectory) is { } folder && Directory.Exists(folder))
+        string archivePath = Path.Combine(_data, RollbackCopies.Superseded, time);
+        PrivateFiles.CreateDirectory(DataLayout.Member(archivePath));
+        PrivateFiles.Move(Store, DataLayout.InnerStore(archivePath));
+        log.Warn("the files of etcd are newer than the store, which is set aside; remove it when it is not needed", ("set-aside", archivePath));
+        if (LogFolder.GetPath(_data, settings.LogDirectory) is { } folder && Directory.Exists(folder))
             log.Warn("its log is set aside too", ("wal-dir", LogFolder.SetAside(folder, time)));
     }
 
     // The new store is built with its log inside. When it starts, it moves the log into this folder.
     private void MakeLogFolder()
     {
-        if (LogFolder.Of(_data, settings.LogDirectory) is not { } folder)
+        if (LogFolder.GetPath(_data, settings.LogDirectory) is not { } folder)
             return;
         try
         {
@@ -180,10 +180,10 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
 
     private void Migrate()
     {
-        if (LayoutMigration.Run(_data) is { } hindrance)
+        if (LayoutMigration.Run(_data) is { } moveError)
         {
             log.Warn("the store cannot be moved into the folder member; to wipe or copy this member, use the whole data directory",
-                ("store", Store), ("error", hindrance));
+                ("store", Store), ("error", moveError));
         }
     }
 
@@ -192,8 +192,8 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
     {
         try
         {
-            StoreCopy.Remove(_staged);
-            StoreCopy.Remove(_staged + ".copies");
+            OfflineStoreCopy.Remove(_staged);
+            OfflineStoreCopy.Remove(_staged + ".copies");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -205,16 +205,16 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
     {
         if (settings.ForcesNewCluster)
             return;
-        EtcdPeers peers = new(certificates);
+        EtcdPeerDetector peers = new(certificates);
         EtcdMemberInfo[] others = [.. source.Members.Members.Where(member => member.Id != source.Log.NodeId)];
         string?[] versions = await Task.WhenAll(others.Select(other => peers.FindVersionAsync(other.PeerUrls[0]))).ConfigureAwait(false);
-        for (int at = 0; at < others.Length; at++)
+        for (int index = 0; index < others.Length; index++)
         {
-            if (versions[at] is { } version)
+            if (versions[index] is { } version)
             {
                 throw new IOException(
-                    $"member {others[at].Name} at {others[at].PeerUrls[0]} still runs as etcd {version}, and etcd and raftkv members cannot form one "
-                    + "cluster; stop all members, then start all of them as raftkv.");
+                    $"member {others[index].Name} at {others[index].PeerUrls[0]} still runs as etcd {version}, "
+                    + "and etcd and raftkv members cannot form one cluster; stop all members, then start all of them as raftkv.");
             }
         }
     }

@@ -15,7 +15,7 @@ internal static class DiscardCommand
 {
     private const string Segments = RollbackCopies.EtcdSegments;
 
-    private const string LogRemains =
+    private const string LogNotFoundMessage =
         "etcd's log was not found. Remove the files *.wal in its --wal-dir, so that no backup is restored next to them, and keep the folder raftkv.";
 
     public static Command Create(ToolOutput output)
@@ -26,7 +26,7 @@ internal static class DiscardCommand
         {
             Description = "remove them even if etcd has run since the takeover or a backup was restored there; that data is lost",
         };
-        Option<string> format = ToolOutput.Format();
+        Option<string> format = ToolOutput.FormatOption();
         Command command = new("discard-etcd", "remove the files of an etcd whose data was taken over") { folder, logFolder, force, format };
         command.SetAction(parsed =>
         {
@@ -37,41 +37,45 @@ internal static class DiscardCommand
                 throw new IOException($"{etcd} holds no files of etcd; there is nothing to remove.");
             if (MemberIdentityFile.Read(directory) is not { } identity || !DataLayout.IsStore(DataLayout.Store(directory)))
                 throw new IOException($"{etcd} was not taken over yet, so it holds the only copy; start raftkv serve on {directory} first.");
-            if (!parsed.GetValue(force) && EtcdFilesCheck.AreNew(directory, log))
+            if (!parsed.GetValue(force) && EtcdFilesCheck.MayBeNewer(directory, log))
             {
                 throw new IOException(
                     $"The files of etcd in {etcd} have changed since they were taken over; start raftkv serve on {directory} first, or add --force.");
             }
-            bool isInside = HoldsLog(Path.Combine(etcd, "wal"));
-            string? apart = HoldsLog(log) ? log : null;
-            if (apart is not null && !parsed.GetValue(force) && EtcdIds.Node(EtcdLog.Read(apart, static _ => false).NodeId).Value != identity.NodeId)
+            bool isLogInside = ContainsLog(Path.Combine(etcd, "wal"));
+            string? separateLog = ContainsLog(log) ? log : null;
+            if (separateLog is not null && !parsed.GetValue(force)
+                && EtcdIds.Node(EtcdLog.Read(separateLog, static _ => false).NodeId).Value != identity.NodeId)
+            {
                 throw new IOException(
-                    $"{apart} holds the log of a different member than {directory}; specify this member's --wal-dir, or add --force.");
+                    $"{separateLog} holds the log of a different member than {directory}; specify this member's --wal-dir, or add --force.");
+            }
             Remove(directory);
-            if (HoldsLog(apart))
-                RemoveLog(apart);
-            Report(output, parsed.GetValue(format)!, etcd, apart, isInside);
+            if (ContainsLog(separateLog))
+                RemoveLog(separateLog);
+            Report(output, parsed.GetValue(format)!, etcd, separateLog, isLogInside);
         });
         return command;
     }
 
-    private static bool HoldsLog([NotNullWhen(true)] string? folder) => Directory.Exists(folder) && Directory.EnumerateFiles(folder, Segments).Any();
+    private static bool ContainsLog([NotNullWhen(true)] string? folder) =>
+        Directory.Exists(folder) && Directory.EnumerateFiles(folder, Segments).Any();
 
-    private static void Report(ToolOutput output, string format, string etcd, string? apart, bool wasLogInside)
+    private static void Report(ToolOutput output, string format, string etcd, string? separateLog, bool wasLogInside)
     {
-        JsonObject done = new() { ["removed from"] = etcd };
+        JsonObject result = new() { ["removed from"] = etcd };
         List<string> lines = [$"Removed the files of etcd in {etcd}"];
-        if (apart is not null)
+        if (separateLog is not null)
         {
-            done["log removed from"] = apart;
-            lines.Add($"Removed the log of etcd in {apart}");
+            result["log removed from"] = separateLog;
+            lines.Add($"Removed the log of etcd in {separateLog}");
         }
         else if (!wasLogInside)
         {
-            done["note"] = LogRemains;
-            lines.Add(LogRemains);
+            result["note"] = LogNotFoundMessage;
+            lines.Add(LogNotFoundMessage);
         }
-        output.Report(format, done, lines);
+        output.Report(format, result, lines);
     }
 
     // Deletes only etcd's files, because the server's own log is in a subfolder. 0.tmp and 1.tmp are etcd's preallocated segments.
@@ -94,8 +98,8 @@ internal static class DiscardCommand
             BusyFiles.Delete(database);
             PrivateFiles.FlushDirectory(files);
         }
-        StoreCopy.Remove(files);
-        StoreCopy.Remove(Path.Combine(DataLayout.Member(directory), "wal"));
-        EtcdOrigin.Forget(DataLayout.Store(directory));
+        OfflineStoreCopy.Remove(files);
+        OfflineStoreCopy.Remove(Path.Combine(DataLayout.Member(directory), "wal"));
+        EtcdOrigin.Delete(DataLayout.Store(directory));
     }
 }

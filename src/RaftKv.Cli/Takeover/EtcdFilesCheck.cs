@@ -14,44 +14,45 @@ internal static class EtcdFilesCheck
     private static readonly TimeSpan CopyTime = TimeSpan.FromMinutes(1);
 
     /// <summary>Whether etcd files exist that may be newer than the store.</summary>
-    public static bool AreNew(string dataDirectory, string? logDirectory) =>
-        File.Exists(DataLayout.EtcdDatabase(dataDirectory)) && Recognize(dataDirectory, logDirectory) is null;
+    public static bool MayBeNewer(string dataDirectory, string? logDirectory) =>
+        File.Exists(DataLayout.EtcdDatabase(dataDirectory)) && MatchOrigin(dataDirectory, logDirectory) is null;
 
     /// <summary>Returns the origin to record if the store was built from these files, otherwise null.</summary>
     /// <exception cref="IOException">It cannot be determined.</exception>
-    public static EtcdOrigin? Recognize(string dataDirectory, string? logDirectory)
+    public static EtcdOrigin? MatchOrigin(string dataDirectory, string? logDirectory)
     {
-        if (EtcdOrigin.Read(DataLayout.Store(dataDirectory)) is { } known)
-            return known.Recognize(dataDirectory);
+        if (EtcdOrigin.Read(DataLayout.Store(dataDirectory)) is { } recorded)
+            return recorded.RefreshIfUnchanged(dataDirectory);
         return DataLayout.OuterStore(dataDirectory) is { } store && DataLayout.OuterIdentity(dataDirectory) is { } identity
-            ? RecognizeUnrecorded(dataDirectory, logDirectory, store, identity)
+            ? InferOrigin(dataDirectory, logDirectory, store, identity)
             : null;
     }
 
     // Handles a store in the old layout, which has no origin record. The store's content can prove that it was built from other etcd files.
     // Modification times are only a hint.
-    private static EtcdOrigin? RecognizeUnrecorded(string dataDirectory, string? logDirectory, string store, string identityFile)
+    private static EtcdOrigin? InferOrigin(string dataDirectory, string? logDirectory, string store, string identityFile)
     {
-        bool areLater = AreLater(DataLayout.EtcdDatabase(dataDirectory), store, File.GetLastWriteTimeUtc(identityFile));
+        bool isModified = IsModifiedAfterTakeover(DataLayout.EtcdDatabase(dataDirectory), store, File.GetLastWriteTimeUtc(identityFile));
         EtcdDirectory source;
         try
         {
             source = EtcdDirectory.Open(dataDirectory, logDirectory);
         }
-        catch (EtcdFileException) when (!areLater)
+        catch (EtcdFileException) when (!isModified)
         {
-            return EtcdOrigin.Of(dataDirectory, null, null);        // Some files were removed, or --wal-dir is no longer given.
+            return EtcdOrigin.Capture(dataDirectory, null, null);        // Some files were removed, or --wal-dir is no longer given.
         }
         using (source)
         {
             MemberIdentity identity = MemberIdentityFile.Read(dataDirectory)!;
             // A takeover starts the store's log after the last entry that etcd knew to be committed.
-            ulong? begin = LogBegin(store);
-            if (identity.Joined || identity.NodeId != EtcdIds.Node(source.Log.NodeId).Value || begin < source.Known || begin > source.Log.LastIndex)
+            ulong? logStart = ReadLogStart(store);
+            if (identity.Joined || identity.NodeId != EtcdIds.Node(source.Log.NodeId).Value || logStart < source.Known
+                || logStart > source.Log.LastIndex)
                 return null;
             string? backup = EtcdOrigin.BackupOf(source);
-            if (!areLater || (backup is null && begin == source.Log.LastIndex))
-                return EtcdOrigin.Of(dataDirectory, backup, null);
+            if (!isModified || (backup is null && logStart == source.Log.LastIndex))
+                return EtcdOrigin.Capture(dataDirectory, backup, null);
             return backup is null ? null : throw new IOException(
                 $"{DataLayout.Member(dataDirectory)} holds a restored backup that was written or copied after {store} was created. "
                 + $"To serve the backup, move {store} out of {dataDirectory}; to keep the current store, run raftkv discard-etcd --force.");
@@ -60,15 +61,15 @@ internal static class EtcdFilesCheck
 
     // Whether the database was modified after the takeover. Copying a directory resets the modification times, so they are trusted only if the store
     // has files from both before and after the takeover. Otherwise the database must be newer by more than CopyTime.
-    private static bool AreLater(string database, string store, DateTime takenOver)
+    private static bool IsModifiedAfterTakeover(string database, string store, DateTime takeoverTime)
     {
         DateTime[] times = [.. Directory.GetFiles(store, "*", SearchOption.AllDirectories).Select(File.GetLastWriteTimeUtc)];
-        bool areTrue = times.Any(time => time < takenOver) && times.Any(time => time > takenOver);
-        return File.GetLastWriteTimeUtc(database) - takenOver > (areTrue ? TimeSpan.Zero : CopyTime);
+        bool areTimesReliable = times.Any(time => time < takeoverTime) && times.Any(time => time > takeoverTime);
+        return File.GetLastWriteTimeUtc(database) - takeoverTime > (areTimesReliable ? TimeSpan.Zero : CopyTime);
     }
 
     // Returns the index just before the first entry of the store's log, or null if the first segment is gone.
-    private static ulong? LogBegin(string store)
+    private static ulong? ReadLogStart(string store)
     {
         const string FirstSegment = "0000000000000000001.wal";
         using IStorageDirectory? log = OsDirectory.OpenExisting(Path.Combine(store, "wal"));

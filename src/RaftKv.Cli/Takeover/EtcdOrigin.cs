@@ -18,7 +18,7 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
     private const string FileName = "etcd-origin.json";
 
     /// <summary>Describes the files as they are now.</summary>
-    public static EtcdOrigin Of(string dataDirectory, string? backup, StateSummary? state)
+    public static EtcdOrigin Capture(string dataDirectory, string? backup, StateSummary? state)
     {
         FileInfo database = new(DataLayout.EtcdDatabase(dataDirectory));
         return new EtcdOrigin(database.Length, database.LastWriteTimeUtc, Hash(database), backup, state);
@@ -38,7 +38,7 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         }
     }
 
-    public static void Forget(string store)
+    public static void Delete(string store)
     {
         if (!File.Exists(Path.Combine(store, FileName)))
             return;
@@ -58,15 +58,15 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         BoltCursor versions = source.Database.Read(EtcdDatabase.Keys);
         while (versions.MoveNext())
             last = [.. versions.Key, .. versions.Value];
-        ulong users = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(source.Database, EtcdDatabase.Auth), "authRevision");
-        return $"{source.Log.ClusterId:x} {source.Log.NodeId:x} {Math.Max(1, users)} {Convert.ToHexStringLower(SHA256.HashData(last))}";
+        ulong authRevision = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(source.Database, EtcdDatabase.Auth), "authRevision");
+        return $"{source.Log.ClusterId:x} {source.Log.NodeId:x} {Math.Max(1, authRevision)} {Convert.ToHexStringLower(SHA256.HashData(last))}";
     }
 
     public void Write(string store) =>
         PrivateFiles.Write(Path.Combine(store, FileName), JsonSerializer.SerializeToUtf8Bytes(this, EtcdOriginJson.Default.EtcdOrigin));
 
     /// <summary>Returns this record with the database's current modification time if the database is unchanged, otherwise null.</summary>
-    public EtcdOrigin? Recognize(string dataDirectory)
+    public EtcdOrigin? RefreshIfUnchanged(string dataDirectory)
     {
         FileInfo database = new(DataLayout.EtcdDatabase(dataDirectory));
         return database.Length == DatabaseBytes && (database.LastWriteTimeUtc == DatabaseTime || Hash(database) == DatabaseHash)

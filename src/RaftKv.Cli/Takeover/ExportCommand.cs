@@ -14,7 +14,7 @@ namespace RaftKv.Cli.Takeover;
 /// <summary><c>raftkv export</c>: writes etcd data directories with the same members, keys, revisions and hash.</summary>
 internal static class ExportCommand
 {
-    private const string OldLog =
+    private const string OldLogWarning =
         "If etcd has a --wal-dir, remove the files *.wal in it and move those of member/wal there, or etcd replays its old log.";
 
     public static Command Create(ToolOutput output, ServerOptions server)
@@ -29,17 +29,17 @@ internal static class ExportCommand
             Description = "the data directory of a stopped member; by default, the data comes from a running member",
         };
         Option<string?> logs = LogFolder.Option();
-        Option<string> format = ToolOutput.Format();
+        Option<string> format = ToolOutput.FormatOption();
         Command command = new("export", "write data directories for etcd, to migrate back") { target, source, logs, format };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             string folder = parsed.GetValue(target)!;
-            void Tell(long done, long total) => output.Progress("writing", done, total);
+            void ReportProgress(long done, long total) => output.Progress("writing", done, total);
             (IReadOnlyList<string> directories, long revision) = parsed.GetValue(source) is { } directory
-                ? await ExportStoppedAsync(directory, parsed.GetValue(logs), folder, Tell, cancellationToken).ConfigureAwait(false)
-                : await ExportRunningAsync(server.ConnectToOne(parsed), folder, Tell, cancellationToken).ConfigureAwait(false);
-            output.ReportDirectories(parsed.GetValue(format)!, "Wrote", directories, revision, OldLog);
+                ? await ExportStoppedAsync(directory, parsed.GetValue(logs), folder, ReportProgress, cancellationToken).ConfigureAwait(false)
+                : await ExportRunningAsync(server.ConnectToOne(parsed), folder, ReportProgress, cancellationToken).ConfigureAwait(false);
+            output.ReportDirectories(parsed.GetValue(format)!, "Wrote", directories, revision, OldLogWarning);
         });
         return command;
     }
@@ -49,11 +49,13 @@ internal static class ExportCommand
         string directory, string? log, string folder, Action<long, long> progress, CancellationToken cancellationToken)
     {
         if (DataLayout.IsStore(directory))
+        {
             throw new IOException($"{directory} is an application's data directory. To create directories for etcd, back up its store and run raftkv "
                 + "snapshot restore.");
+        }
         MemberIdentity identity = MemberIdentityFile.Read(directory)
             ?? throw new IOException($"{directory} holds no member: there is no {MemberIdentityFile.Name} in it.");
-        if (EtcdFilesCheck.AreNew(directory, null))
+        if (EtcdFilesCheck.MayBeNewer(directory, null))
             throw new IOException($"The files of etcd in {directory} have changed since they were taken over; start raftkv serve on it first.");
         await using KeyValueStore store = await StoppedMember.OpenAsync(directory, log, identity, cancellationToken).ConfigureAwait(false);
         return await EtcdExport.WriteAsync(store, folder, progress, cancellationToken).ConfigureAwait(false);
@@ -62,14 +64,14 @@ internal static class ExportCommand
     private static async Task<(IReadOnlyList<string> Directories, long Revision)> ExportRunningAsync(
         EtcdConnection member, string folder, Action<long, long> progress, CancellationToken cancellationToken)
     {
-        using EtcdConnection asked = member;
-        ulong clusterId = (await asked.GetStatusAsync(cancellationToken).ConfigureAwait(false)).ClusterId;
-        IReadOnlyList<EtcdMemberInfo> members = await asked.ListMembersAsync(cancellationToken).ConfigureAwait(false);
+        using EtcdConnection connection = member;
+        ulong clusterId = (await connection.GetStatusAsync(cancellationToken).ConfigureAwait(false)).ClusterId;
+        IReadOnlyList<EtcdMemberInfo> members = await connection.ListMembersAsync(cancellationToken).ConfigureAwait(false);
         string snapshot = Path.TrimEndingDirectorySeparator(folder) + ".snapshot";
         try
         {
             await using (FileStream file = PrivateFiles.Create(snapshot))
-                await asked.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
+                await connection.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
             using EtcdSnapshotFile content = EtcdSnapshotFile.Open(snapshot, requiresDigest: true);
             return (EtcdFolders.Write(folder, clusterId, members, content, progress), content.Examine().Revision);
         }

@@ -46,11 +46,11 @@ internal static class ArgumentCheck
     {
         Command command = parsed.CommandResult.Command;
         bool isSnapshot = parsed.CommandResult.Parent is CommandResult { Command.Name: "snapshot" };
-        string? Mistake(string name, string path) =>
-            isSnapshot && name == "file" && BucketUrl.Is(path) ? BucketUrl.Mistake(name, path) : PathText.MistakeUnlessPresent(name, path);
+        string? ValidatePath(string name, string path) =>
+            isSnapshot && name == "file" && BucketUrl.IsBucketUrl(path) ? BucketUrl.Validate(name, path) : PathText.FindErrorUnlessExists(name, path);
         return command.Options.Concat<Symbol>(command.Arguments).Where(symbol => Paths.Contains(symbol.Name))
-            .Select(symbol => parsed.GetResult(symbol) is { Tokens: [.., var path] } ? Mistake(symbol.Name, path.Value) : null)
-            .FirstOrDefault(mistake => mistake is not null);
+            .Select(symbol => parsed.GetResult(symbol) is { Tokens: [.., var path] } ? ValidatePath(symbol.Name, path.Value) : null)
+            .FirstOrDefault(error => error is not null);
     }
 
     /// <summary>If the command line has a secret, reports an extra argument without quoting it, because it may be part of the secret.</summary>

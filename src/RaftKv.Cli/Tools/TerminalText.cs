@@ -16,21 +16,21 @@ internal static class TerminalText
     /// <param name="keepsLines">Whether line feeds and tabs stay as they are.</param>
     public static string Escape(ReadOnlySpan<byte> bytes, bool keepsLines = false)
     {
-        StringBuilder shown = new();
+        StringBuilder escaped = new();
         while (!bytes.IsEmpty)
         {
-            bool isText = Rune.DecodeFromUtf8(bytes, out Rune letter, out int length) == OperationStatus.Done;
-            if (isText && (!Rune.IsControl(letter) || (keepsLines && letter.Value is '\n' or '\t')))
+            bool isText = Rune.DecodeFromUtf8(bytes, out Rune rune, out int length) == OperationStatus.Done;
+            if (isText && (!Rune.IsControl(rune) || (keepsLines && rune.Value is '\n' or '\t')))
             {
-                shown.Append(letter.ToString());
+                escaped.Append(rune.ToString());
             }
             else
             {
                 foreach (byte part in bytes[..length])
-                    shown.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
+                    escaped.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
             }
             bytes = bytes[length..];
         }
-        return shown.ToString();
+        return escaped.ToString();
     }
 }

@@ -10,15 +10,18 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
 {
     private const int Percent = 100;
 
-    private static readonly JsonSerializerOptions Plain = new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    private static readonly JsonSerializerOptions JsonOptions = new()
+    {
+        Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+    };
 
     // Progress overwrites its own line, which works only on a terminal.
-    private readonly bool _isWatched = ReferenceEquals(errors, StandardStreams.Errors) && !Console.IsErrorRedirected;
-    private long _told = -1;
-    private string? _awaited;
+    private readonly bool _isErrorTerminal = ReferenceEquals(errors, StandardStreams.Errors) && !Console.IsErrorRedirected;
+    private long _lastPercent = -1;
+    private string? _lastWaitReason;
 
     /// <summary>Creates the option that selects the output format.</summary>
-    public static Option<string> Format()
+    public static Option<string> FormatOption()
     {
         Option<string> format = new("--write-out", "-w", "-o")
         {
@@ -29,40 +32,40 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     }
 
     /// <summary>Whether the output is a terminal, which can be redrawn.</summary>
-    public bool IsScreen { get; } = ReferenceEquals(output, StandardStreams.Output) && !Console.IsOutputRedirected;
+    public bool IsTerminal { get; } = ReferenceEquals(output, StandardStreams.Output) && !Console.IsOutputRedirected;
 
     /// <summary>Writes a result, either as one line per field or as one JSON object.</summary>
-    public void Write(string format, JsonObject found)
+    public void Write(string format, JsonObject result)
     {
         if (format == "json")
         {
-            output.WriteLine(found.ToJsonString(Plain));
+            output.WriteLine(result.ToJsonString(JsonOptions));
             return;
         }
-        foreach ((string name, JsonNode? value) in found)
+        foreach ((string name, JsonNode? value) in result)
             WriteLines(name, value);
     }
 
     /// <summary>Reports a result, either as a JSON object or as the given lines of text.</summary>
-    public void Report(string format, JsonObject done, params IEnumerable<string> lines)
+    public void Report(string format, JsonObject result, params IEnumerable<string> lines)
     {
-        foreach (string line in format == "json" ? [done.ToJsonString(Plain)] : lines)
+        foreach (string line in format == "json" ? [result.ToJsonString(JsonOptions)] : lines)
             WriteLine(line);
     }
 
     /// <summary>Formats one value as JSON, for output that is streamed.</summary>
-    public static string Json(JsonNode value) => value.ToJsonString(Plain);
+    public static string Json(JsonNode value) => value.ToJsonString(JsonOptions);
 
     /// <summary>Reports the directories that were written.</summary>
     public void ReportDirectories(string format, string verb, IReadOnlyList<string> directories, long? revision, string? note = null)
     {
-        JsonObject done = new() { ["directories"] = new JsonArray([.. directories.Select(directory => JsonValue.Create(directory))]) };
+        JsonObject result = new() { ["directories"] = new JsonArray([.. directories.Select(directory => JsonValue.Create(directory))]) };
         if (revision is not null)
-            done["revision"] = revision;
+            result["revision"] = revision;
         if (note is not null)
-            done["note"] = note;
+            result["note"] = note;
         IEnumerable<string> lines = directories.Select(directory => $"{verb} {directory}{(revision is null ? "" : $", revision {revision}")}");
-        Report(format, done, note is null ? lines : lines.Append(note));
+        Report(format, result, note is null ? lines : lines.Append(note));
     }
 
     /// <summary>Writes a line with control characters escaped.</summary>
@@ -80,49 +83,49 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
         static string Cell(JsonObject row, string name) => TerminalText.Escape($"{row[name]}");
         string[] names = [.. columns.Where(name => showsEmpty || rows.Any(row => $"{row[name]}".Length > 0))];
         int[] widths = [.. names.Select(name => rows.Select(row => Cell(row, name).Length).Append(name.Length).Max())];
-        string Line(Func<string, string> cell) => string.Join("  ", names.Select((name, at) => cell(name).PadRight(widths[at]))).TrimEnd();
+        string Line(Func<string, string> cell) => string.Join("  ", names.Select((name, index) => cell(name).PadRight(widths[index]))).TrimEnd();
         output.WriteLine(Line(name => name));
         foreach (JsonObject row in rows)
             output.WriteLine(Line(name => Cell(row, name)));
     }
 
     /// <summary>Creates the <c>--yes</c> option, with which scripts skip <see cref="Confirm"/>.</summary>
-    public static Option<bool> Yes() => new("--yes", "-y") { Description = "do not ask for confirmation" };
+    public static Option<bool> YesOption() => new("--yes", "-y") { Description = "do not ask for confirmation" };
 
     /// <summary>Prompts the user for confirmation. Returns false if there is no interactive terminal.</summary>
-    public bool Confirms(string warning)
+    public bool PromptUser(string warning)
     {
-        if (!_isWatched || Console.IsInputRedirected)
+        if (!_isErrorTerminal || Console.IsInputRedirected)
             return false;
         errors.Write($"{TerminalText.Escape(warning, keepsLines: true)}\nContinue? [y/N] ");
         return Console.ReadLine()?.Trim() is "y" or "Y" or "yes";
     }
 
     /// <summary>Aborts a destructive command, unless <c>--yes</c> was given or the user confirms.</summary>
-    public void Confirm(bool isSure, string warning)
+    public void Confirm(bool confirmed, string warning)
     {
-        if (!isSure && !Confirms(warning))
+        if (!confirmed && !PromptUser(warning))
             throw new IOException($"{warning} Add --yes to continue; nothing was changed.");
     }
 
     /// <summary>Shows on a terminal what the command is waiting for, whenever the reason changes.</summary>
-    public void Waiting(string reason)
+    public void ShowWaiting(string reason)
     {
-        if (_isWatched && reason != _awaited)
-            errors.WriteLine($"waiting: {TerminalText.Escape(_awaited = reason)}");
+        if (_isErrorTerminal && reason != _lastWaitReason)
+            errors.WriteLine($"waiting: {TerminalText.Escape(_lastWaitReason = reason)}");
     }
 
     /// <summary>Writes a line to the error stream, below any unfinished line of progress.</summary>
-    public void Note(string line) => errors.WriteLine($"{(_told is >= 0 and < Percent ? "\n" : "")}{TerminalText.Escape(line)}");
+    public void WriteNotice(string line) => errors.WriteLine($"{(_lastPercent is >= 0 and < Percent ? "\n" : "")}{TerminalText.Escape(line)}");
 
     /// <summary>Shows progress on a terminal.</summary>
-    public void Progress(string what, long done, long total)
+    public void Progress(string label, long done, long total)
     {
         long percent = total <= 0 ? Percent : done * Percent / total;
-        if (!_isWatched || percent == _told)
+        if (!_isErrorTerminal || percent == _lastPercent)
             return;
-        _told = percent;
-        errors.Write(string.Create(CultureInfo.InvariantCulture, $"\r{what}: {percent} %{(done >= total ? "\n" : "")}"));
+        _lastPercent = percent;
+        errors.Write(string.Create(CultureInfo.InvariantCulture, $"\r{label}: {percent} %{(done >= total ? "\n" : "")}"));
     }
 
     private void WriteLines(string name, JsonNode? value)

@@ -16,9 +16,9 @@ public sealed class ClusterAdministration
 
     private readonly ConnectionSet _connections;
     private readonly CallRunner _calls;
-    private readonly Login _login;
+    private readonly ClientLogin _login;
 
-    internal ClusterAdministration(ConnectionSet connections, CallRunner calls, Login login)
+    internal ClusterAdministration(ConnectionSet connections, CallRunner calls, ClientLogin login)
     {
         (_connections, _calls, _login) = (connections, calls, login);
         Users = new UserAdministration(calls);
@@ -37,11 +37,11 @@ public sealed class ClusterAdministration
     public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(bool serializable, CancellationToken cancellationToken = default)
     {
         MemberListRequest request = new() { Linearizable = !serializable };
-        MemberListResponse found = await _calls.RunAsync(
+        MemberListResponse response = await _calls.RunAsync(
             serializable ? CallKind.LocalRead : CallKind.Read,
-            attempt => attempt.At.Members.MemberListAsync(request, attempt.Options).ResponseAsync,
+            attempt => attempt.Endpoint.Members.MemberListAsync(request, attempt.Options).ResponseAsync,
             cancellationToken).ConfigureAwait(false);
-        return [.. found.Members.Select(Read)];
+        return [.. response.Members.Select(Read)];
     }
 
     /// <summary>Adds a member. Start the member after this call.</summary>
@@ -52,7 +52,7 @@ public sealed class ClusterAdministration
     {
         MemberAddRequest request = new() { PeerURLs = { peerUrl }, IsLearner = isLearner };
         MemberAddResponse added = await _calls.RunAsync(
-            CallKind.Write, attempt => attempt.At.Members.MemberAddAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+            CallKind.Write, attempt => attempt.Endpoint.Members.MemberAddAsync(request, attempt.Options).ResponseAsync, cancellationToken)
             .ConfigureAwait(false);
         return Read(added.Member);
     }
@@ -60,19 +60,20 @@ public sealed class ClusterAdministration
     /// <summary>Removes a member permanently.</summary>
     public async Task RemoveMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _calls.RunAsync(
         CallKind.Write,
-        attempt => attempt.At.Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, attempt.Options).ResponseAsync,
+        attempt => attempt.Endpoint.Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
     /// <summary>Promotes a learner that has caught up to a voter.</summary>
     public async Task PromoteMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _calls.RunAsync(
         CallKind.Write,
-        attempt => attempt.At.Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, attempt.Options).ResponseAsync,
+        attempt => attempt.Endpoint.Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
     /// <summary>Changes a member's peer URL.</summary>
     public async Task MoveMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken = default) => await _calls.RunAsync(
         CallKind.Repeatable,
-        attempt => attempt.At.Members.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { peerUrl } }, attempt.Options).ResponseAsync,
+        attempt =>
+            attempt.Endpoint.Members.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { peerUrl } }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
     /// <summary>Transfers leadership to a voter. The current leader must be one of the client's endpoints.</summary>
@@ -80,12 +81,13 @@ public sealed class ClusterAdministration
     {
         IReadOnlyList<EndPointStatus> all = await GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false);
         string? leader = all.FirstOrDefault(status => status.Failure is null && status.MemberId == status.LeaderId)?.EndPoint;
-        Connection at = _connections.All.FirstOrDefault(connection => connection.Address == leader)
+        EndpointConnection endpoint = _connections.All.FirstOrDefault(connection => connection.Address == leader)
             ?? throw all.FirstOrDefault(status => status.Failure?.Error == RaftKvError.AccessDenied)?.Failure
                 ?? new RaftKvException("None of the endpoints is the leader.", WriteOutcome.NotApplied) { Error = RaftKvError.NotLeader };
         MoveLeaderRequest request = new() { TargetID = id };
         await _calls.RunAsync(
-            CallKind.Write, attempt => attempt.At.Maintenance.MoveLeaderAsync(request, attempt.Options).ResponseAsync, at, cancellationToken)
+            CallKind.Write, attempt => attempt.Endpoint.Maintenance.MoveLeaderAsync(request, attempt.Options).ResponseAsync, endpoint,
+            cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -97,7 +99,7 @@ public sealed class ClusterAdministration
     /// <param name="waits">Whether to retry an endpoint that refuses the connection, until the request timeout.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task<IReadOnlyList<EndPointStatus>> GetStatusAsync(bool waits, CancellationToken cancellationToken = default) =>
-        await Task.WhenAll(_connections.All.Select(at => AskAsync(at, waits, cancellationToken))).ConfigureAwait(false);
+        await Task.WhenAll(_connections.All.Select(endpoint => QueryStatusAsync(endpoint, waits, cancellationToken))).ConfigureAwait(false);
 
     /// <summary>Asks a member to collect diagnostic facts about all members, as JSON, for <c>raftkv doctor</c>. etcd does not support this.</summary>
     /// <param name="withHashes">Whether each member also hashes its store, which is slow.</param>
@@ -108,36 +110,37 @@ public sealed class ClusterAdministration
     {
         FactsRequest request = new() { WithHashes = withHashes };
         return (await CallExtensionAsync(
-            CallKind.LocalRead, attempt => attempt.At.Facts.CollectAsync(request, attempt.Options).ResponseAsync, "provides no diagnostic data",
+            CallKind.LocalRead, attempt => attempt.Endpoint.Facts.CollectAsync(request, attempt.Options).ResponseAsync, "provides no diagnostic data",
             cancellationToken).ConfigureAwait(false)).Json;
     }
 
     /// <summary>Starts an erasure, and returns its progress as JSON.</summary>
     internal async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Write, attempt => attempt.At.Erasures.EraseAsync(new() { Force = isForced }, attempt.Options).ResponseAsync, "cannot erase",
+        CallKind.Write, attempt => attempt.Endpoint.Erasures.EraseAsync(new() { Force = isForced }, attempt.Options).ResponseAsync, "cannot erase",
         cancellationToken).ConfigureAwait(false)).Json;
 
     /// <summary>Dismisses former members, and returns the progress of the last erasure as JSON.</summary>
     internal async Task<string> DismissAsync(long[] members, CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Write, attempt => attempt.At.Erasures.DismissAsync(new() { Members = { members } }, attempt.Options).ResponseAsync,
+        CallKind.Write, attempt => attempt.Endpoint.Erasures.DismissAsync(new() { Members = { members } }, attempt.Options).ResponseAsync,
         "cannot dismiss former members", cancellationToken).ConfigureAwait(false)).Json;
 
     /// <summary>Returns the progress of the last erasure as JSON.</summary>
     internal async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Read, static attempt => attempt.At.Erasures.StatusAsync(new(), attempt.Options).ResponseAsync, "cannot erase", cancellationToken)
+        CallKind.Read, static attempt => attempt.Endpoint.Erasures.StatusAsync(new(), attempt.Options).ResponseAsync, "cannot erase",
+        cancellationToken)
         .ConfigureAwait(false)).Json;
 
     /// <summary>Clears all alarms. An alarm is raised again if its cause persists.</summary>
     /// <returns>A description of each alarm that was active.</returns>
     public async Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken = default)
     {
-        AlarmResponse found = await AlarmAsync(new AlarmRequest(), cancellationToken).ConfigureAwait(false);
-        foreach (AlarmMember alarm in found.Alarms)
+        AlarmResponse response = await AlarmAsync(new AlarmRequest(), cancellationToken).ConfigureAwait(false);
+        foreach (AlarmMember alarm in response.Alarms)
         {
-            AlarmRequest end = new() { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm };
-            await AlarmAsync(end, cancellationToken).ConfigureAwait(false);
+            AlarmRequest deactivate = new() { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm };
+            await AlarmAsync(deactivate, cancellationToken).ConfigureAwait(false);
         }
-        return [.. found.Alarms.Select(alarm => $"{alarm.Alarm} of member {alarm.MemberID:x}")];
+        return [.. response.Alarms.Select(alarm => $"{alarm.Alarm} of member {alarm.MemberID:x}")];
     }
 
     /// <summary>Writes a backup of one member in etcd's snapshot format, which <c>etcdutl snapshot restore</c> accepts.</summary>
@@ -155,19 +158,20 @@ public sealed class ClusterAdministration
     public async Task<long> BackupWithProgressAsync(Stream destination, Action<long, long>? progress, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
-        Connection at = await _calls.RunAsync(CallKind.LocalRead, static attempt => Task.FromResult(attempt.At), cancellationToken)
+        EndpointConnection endpoint = await _calls.RunAsync(
+            CallKind.LocalRead, static attempt => Task.FromResult(attempt.Endpoint), cancellationToken)
             .ConfigureAwait(false);
         try
         {
-            Metadata headers = (await _login.GetAsync(at, cancellationToken).ConfigureAwait(false)).Anywhere;
+            Metadata headers = (await _login.GetAsync(endpoint, cancellationToken).ConfigureAwait(false)).LeaderOptional;
             using AsyncServerStreamingCall<SnapshotResponse> call =
-                at.Maintenance.Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
+                endpoint.Maintenance.Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
             return await CopyAsync(call.ResponseStream, destination, progress, cancellationToken).ConfigureAwait(false);
         }
-        catch (RpcException failed)
+        catch (RpcException error)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            throw CallRunner.Failure(at, failed, Failures.Judge(failed), mayHaveHappened: false);
+            throw CallRunner.CreateException(endpoint, error, RpcErrors.Classify(error), mayHaveHappened: false);
         }
     }
 
@@ -200,18 +204,18 @@ public sealed class ClusterAdministration
         IsLearner = member.IsLearner,
     };
 
-    private async Task<EndPointStatus> AskAsync(Connection at, bool waits, CancellationToken cancellationToken)
+    private async Task<EndPointStatus> QueryStatusAsync(EndpointConnection endpoint, bool waits, CancellationToken cancellationToken)
     {
         try
         {
             if (!waits)
-                await at.ReachAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
+                await endpoint.EnsureConnectedAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
             StatusResponse status = await _calls.RunAsync(
-                CallKind.LocalRead, attempt => attempt.At.Maintenance.StatusAsync(new StatusRequest(), attempt.Options).ResponseAsync,
-                at, cancellationToken).ConfigureAwait(false);
+                CallKind.LocalRead, attempt => attempt.Endpoint.Maintenance.StatusAsync(new StatusRequest(), attempt.Options).ResponseAsync,
+                endpoint, cancellationToken).ConfigureAwait(false);
             return new EndPointStatus
             {
-                EndPoint = at.Address,
+                EndPoint = endpoint.Address,
                 ClusterId = status.Header.ClusterId,
                 MemberId = status.Header.MemberId,
                 IsLearner = status.IsLearner,
@@ -227,22 +231,23 @@ public sealed class ClusterAdministration
         }
         catch (RaftKvException failure)
         {
-            return new EndPointStatus { EndPoint = at.Address, Failure = failure };
+            return new EndPointStatus { EndPoint = endpoint.Address, Failure = failure };
         }
-        catch (RpcException unreached)
+        catch (RpcException error)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            RaftKvException failure = CallRunner.Failure(at, unreached, Failures.Judge(unreached), mayHaveHappened: false);
-            return new EndPointStatus { EndPoint = at.Address, Failure = failure };
+            RaftKvException failure = CallRunner.CreateException(endpoint, error, RpcErrors.Classify(error), mayHaveHappened: false);
+            return new EndPointStatus { EndPoint = endpoint.Address, Failure = failure };
         }
     }
 
     private async Task<AlarmResponse> AlarmAsync(AlarmRequest request, CancellationToken cancellationToken) => await _calls.RunAsync(
-        CallKind.Repeatable, attempt => attempt.At.Maintenance.AlarmAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+        CallKind.Repeatable, attempt => attempt.Endpoint.Maintenance.AlarmAsync(request, attempt.Options).ResponseAsync, cancellationToken)
         .ConfigureAwait(false);
 
     // Makes a call that etcd's API does not have.
-    private async Task<T> CallExtensionAsync<T>(CallKind kind, Func<Attempt, Task<T>> call, string lack, CancellationToken cancellationToken)
+    private async Task<T> CallExtensionAsync<T>(
+        CallKind kind, Func<CallAttempt, Task<T>> call, string limitation, CancellationToken cancellationToken)
     {
         try
         {
@@ -250,7 +255,7 @@ public sealed class ClusterAdministration
         }
         catch (RaftKvException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {
-            string message = $"The server is etcd or an older release of RaftKv, so it {lack}.";
+            string message = $"The server is etcd or an older release of RaftKv, so it {limitation}.";
             throw new RaftKvException(message, WriteOutcome.NotApplied, inner: e) { Error = RaftKvError.FormatNotSpoken };
         }
     }

@@ -14,101 +14,104 @@ namespace RaftKv.Client.Calls;
 /// <param name="metrics">The client's metrics.</param>
 /// <param name="stopping">Canceled when the client is closed, which closes all connections.</param>
 internal sealed class CallRunner(
-    ConnectionSet connections, Login login, TimeSpan timeout, TimeProvider time, ClientMetrics metrics, CancellationToken stopping)
+    ConnectionSet connections, ClientLogin login, TimeSpan timeout, TimeProvider time, ClientMetrics metrics, CancellationToken stopping)
 {
     private const int RenewalsMax = 3;
 
-    private readonly Deadlines _deadlines = new(time);
+    private readonly DeadlinePool _deadlines = new(time);
 
     // No attempt starts after this much of the timeout. The deadline would interrupt such an attempt, and leave its outcome unknown.
-    private readonly TimeSpan _lastStart = timeout * 0.95;
+    private readonly TimeSpan _retryCutoff = timeout * 0.95;
 
     /// <summary>Sends a request, and retries it as its kind allows.</summary>
     /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RpcException">
-    /// The requested revision is unavailable: <see cref="Failures.IsCompacted"/> or <see cref="Failures.IsFuture"/>.
+    /// The requested revision is unavailable: <see cref="RpcErrors.IsCompacted"/> or <see cref="RpcErrors.IsFutureRevision"/>.
     /// </exception>
-    public ValueTask<T> RunAsync<T>(CallKind kind, Func<Attempt, Task<T>> send, CancellationToken cancellationToken) =>
-        RunAsync(kind, send, only: null, cancellationToken);
+    public ValueTask<T> RunAsync<T>(CallKind kind, Func<CallAttempt, Task<T>> send, CancellationToken cancellationToken) =>
+        RunAsync(kind, send, endpoint: null, cancellationToken);
 
-    /// <inheritdoc cref="RunAsync{T}(CallKind, Func{Attempt, Task{T}}, CancellationToken)"/>
+    /// <inheritdoc cref="RunAsync{T}(CallKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
     /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
-    /// <param name="only">The only endpoint to use, or null for any.</param>
+    /// <param name="endpoint">The only endpoint to use, or null for any.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public ValueTask<T> RunAsync<T>(CallKind kind, Func<Attempt, Task<T>> send, Connection? only, CancellationToken cancellationToken) =>
-        RunAsync(kind, send, only, time.GetTimestamp(), cancellationToken);
+    public ValueTask<T> RunAsync<T>(
+        CallKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, CancellationToken cancellationToken) =>
+        RunAsync(kind, send, endpoint, time.GetTimestamp(), cancellationToken);
 
-    /// <inheritdoc cref="RunAsync{T}(CallKind, Func{Attempt, Task{T}}, CancellationToken)"/>
+    /// <inheritdoc cref="RunAsync{T}(CallKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
     /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
-    /// <param name="only">The only endpoint to use, or null for any.</param>
-    /// <param name="since">The timestamp from which the timeout runs.</param>
+    /// <param name="endpoint">The only endpoint to use, or null for any.</param>
+    /// <param name="startedAt">The timestamp from which the timeout runs.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<T> RunAsync<T>(
-        CallKind kind, Func<Attempt, Task<T>> send, Connection? only, long since, CancellationToken cancellationToken)
+        CallKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, long startedAt, CancellationToken cancellationToken)
     {
         bool mayHaveHappened = false;
         int renewals = 0;
-        for (int count = 1; ; count++)
+        for (int attempts = 1; ; attempts++)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            Connection at = only ?? connections.Next();
-            Login.Headers headers = login.Present;
-            using Deadlines.Deadline ending = _deadlines.Begin(TimeFor(kind, since), cancellationToken);
-            RpcException failed;
+            EndpointConnection connection = endpoint ?? connections.Next();
+            ClientLogin.Headers headers = login.CurrentHeaders;
+            using DeadlinePool.Deadline deadline = _deadlines.Begin(AttemptTimeout(kind, startedAt), cancellationToken);
+            RpcException error;
             try
             {
                 if (stopping.IsCancellationRequested)
-                    throw Stopped(mayHaveHappened, null);
-                if (!at.IsReached && kind != CallKind.Renewal)
-                    await at.ReachAsync(only is null ? connections.Patience : timeout, ending.Token).ConfigureAwait(false);
-                if (login.IsDue)
-                    headers = await login.GetAsync(at, ending.Token).ConfigureAwait(false);
-                CallOptions options = new(kind == CallKind.LocalRead ? headers.Anywhere : headers.WithLeader, cancellationToken: ending.Token);
-                T answer = await send(new Attempt(at, options, mayHaveHappened)).ConfigureAwait(false);
-                at.Wake();
-                metrics.Ended(time, since);
-                return answer;
+                    throw ClosedError(mayHaveHappened, null);
+                TimeSpan connectTimeout = endpoint is null ? connections.ProbeTimeout : timeout;
+                if (!connection.IsConnected && kind != CallKind.Renewal)
+                    await connection.EnsureConnectedAsync(connectTimeout, deadline.Token).ConfigureAwait(false);
+                if (login.IsLoginRequired)
+                    headers = await login.GetAsync(connection, deadline.Token).ConfigureAwait(false);
+                CallOptions options = new(
+                    kind == CallKind.LocalRead ? headers.LeaderOptional : headers.LeaderRequired, cancellationToken: deadline.Token);
+                T response = await send(new CallAttempt(connection, options, mayHaveHappened)).ConfigureAwait(false);
+                connection.ResetBackoff();
+                metrics.RecordRequest(time, startedAt);
+                return response;
             }
             catch (RpcException e)
             {
-                failed = e;
+                error = e;
             }
-            catch (Exception e) when (e is IOException or HttpRequestException || (e is OperationCanceledException && login.IsDue))
+            catch (Exception e) when (e is IOException or HttpRequestException || (e is OperationCanceledException && login.IsLoginRequired))
             {
                 // A broken stream does not always come with a status.
-                failed = new RpcException(new Status(StatusCode.Unavailable, e.Message, e));
+                error = new RpcException(new Status(StatusCode.Unavailable, e.Message, e));
             }
             catch (ObjectDisposedException closed) when (stopping.IsCancellationRequested)
             {
-                throw Stopped(mayHaveHappened, closed);
+                throw ClosedError(mayHaveHappened, closed);
             }
             cancellationToken.ThrowIfCancellationRequested();
-            if (Failures.IsCompacted(failed) || Failures.IsFuture(failed))
-                throw failed;
+            if (RpcErrors.IsCompacted(error) || RpcErrors.IsFutureRevision(error))
+                throw error;
             // Report an invalid request only if no earlier attempt may have been applied. Another member, with other limits, may have accepted one.
-            if (!mayHaveHappened && Failures.InvalidRequest(failed) is { } invalid)
+            if (!mayHaveHappened && RpcErrors.InvalidRequest(error) is { } invalid)
                 throw invalid;
-            Verdict verdict = Failures.Judge(failed);
-            if (kind < CallKind.Repeatable || failed is UnsentException)
+            RetryDecision verdict = RpcErrors.Classify(error);
+            if (kind < CallKind.Repeatable || error is UnsentException)
                 verdict = verdict with { Outcome = WriteOutcome.NotApplied };
-            mayHaveHappened = verdict.LeavesDoubt(mayHaveHappened);
+            mayHaveHappened = verdict.LeavesOutcomeUnknown(mayHaveHappened);
             if (stopping.IsCancellationRequested)
-                throw Stopped(mayHaveHappened, failed);
-            metrics.Failed(at.Address, verdict.Error);
+                throw ClosedError(mayHaveHappened, error);
+            metrics.RecordFailure(connection.Address, verdict.Error);
             if (verdict.Error is RaftKvError.Timeout or RaftKvError.Stopped or RaftKvError.NoLeader)
-                at.Rest(Reason(failed));
+                connection.StartBackoff(Reason(error));
             if (verdict.Retry == Retry.WithToken && login.HasUser && renewals++ < RenewalsMax
-                && await TryRenewAsync(headers, at, mayHaveHappened, ending.Token).ConfigureAwait(false))
+                && await TryRenewAsync(headers, connection, mayHaveHappened, deadline.Token).ConfigureAwait(false))
                 continue;
-            TimeSpan pause = connections.PauseAfter(count);
-            if (!MayRepeat(kind, verdict, count, mayHaveHappened) || time.GetElapsedTime(since) + pause >= _lastStart)
+            TimeSpan pause = connections.RetryDelay(attempts);
+            if (!MayRetry(kind, verdict, attempts, mayHaveHappened) || time.GetElapsedTime(startedAt) + pause >= _retryCutoff)
             {
-                RaftKvException failure = Failure(at, failed, verdict, mayHaveHappened);
-                metrics.Ended(time, since, failure.Outcome);
+                RaftKvException failure = CreateException(connection, error, verdict, mayHaveHappened);
+                metrics.RecordRequest(time, startedAt, failure.Outcome);
                 throw failure;
             }
             await PauseAsync(pause, cancellationToken).ConfigureAwait(false);
@@ -116,42 +119,43 @@ internal sealed class CallRunner(
     }
 
     /// <summary>Whether it is too late to retry a request that began at the given timestamp.</summary>
-    public bool IsOver(long since) => time.GetElapsedTime(since) >= _lastStart;
+    public bool IsPastRetryCutoff(long startedAt) => time.GetElapsedTime(startedAt) >= _retryCutoff;
 
     private async Task PauseAsync(TimeSpan pause, CancellationToken cancellationToken)
     {
         if (pause == TimeSpan.Zero)
             return;
-        using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
-        await Task.Delay(pause, time, ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
+        await Task.Delay(pause, time, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // A retryable request gets half of the remaining time, so that it can fail over if the endpoint hangs.
-    private TimeSpan TimeFor(CallKind kind, long since)
+    private TimeSpan AttemptTimeout(CallKind kind, long startedAt)
     {
-        TimeSpan left = timeout - time.GetElapsedTime(since);
-        TimeSpan share = kind != CallKind.Write && connections.Count > 1 ? left / 2 : left;
+        TimeSpan remaining = timeout - time.GetElapsedTime(startedAt);
+        TimeSpan share = kind != CallKind.Write && connections.Count > 1 ? remaining / 2 : remaining;
         return share > TimeSpan.FromMilliseconds(1) ? share : TimeSpan.FromMilliseconds(1);
     }
 
-    private bool MayRepeat(CallKind kind, Verdict verdict, int count, bool mayHaveHappened) => (kind != CallKind.Write || !mayHaveHappened)
-        && (verdict.Retry == Retry.Later || (verdict.Retry == Retry.Elsewhere && count < connections.Count));
+    private bool MayRetry(CallKind kind, RetryDecision verdict, int attempts, bool mayHaveHappened) => (kind != CallKind.Write || !mayHaveHappened)
+        && (verdict.Retry == Retry.Later || (verdict.Retry == Retry.Elsewhere && attempts < connections.Count));
 
     // If logging in fails permanently, the request fails with that error.
-    private async Task<bool> TryRenewAsync(Login.Headers refused, Connection at, bool mayHaveHappened, CancellationToken cancellationToken)
+    private async Task<bool> TryRenewAsync(
+        ClientLogin.Headers rejectedHeaders, EndpointConnection connection, bool mayHaveHappened, CancellationToken cancellationToken)
     {
         try
         {
-            await login.RenewAsync(refused, at, cancellationToken).ConfigureAwait(false);
+            await login.RenewAsync(rejectedHeaders, connection, cancellationToken).ConfigureAwait(false);
             return true;
         }
-        catch (RpcException failed) when (Failures.Judge(failed).Retry != Retry.Never)
+        catch (RpcException error) when (RpcErrors.Classify(error).Retry != Retry.Never)
         {
             return true;
         }
-        catch (RpcException failed)
+        catch (RpcException error)
         {
-            throw Failure(at, failed, Failures.Judge(failed), mayHaveHappened);
+            throw CreateException(connection, error, RpcErrors.Classify(error), mayHaveHappened);
         }
         catch (OperationCanceledException)
         {
@@ -160,23 +164,23 @@ internal sealed class CallRunner(
     }
 
     /// <summary>Creates the exception for the caller, which includes the endpoint and the reason.</summary>
-    public static RaftKvException Failure(Connection at, RpcException failed, Verdict verdict, bool mayHaveHappened)
+    public static RaftKvException CreateException(EndpointConnection connection, RpcException error, RetryDecision verdict, bool mayHaveHappened)
     {
         WriteOutcome outcome = verdict.OutcomeFor(mayHaveHappened);
-        string fate = outcome == WriteOutcome.Unknown ? " The write may have happened." : "";
-        string advice = failed.StatusCode == StatusCode.Cancelled ? " If the cluster is overloaded, send fewer concurrent requests or raise "
+        string outcomeNote = outcome == WriteOutcome.Unknown ? " The write may have happened." : "";
+        string advice = error.StatusCode == StatusCode.Cancelled ? " If the cluster is overloaded, send fewer concurrent requests or raise "
             + "RequestTimeout." : "";
-        string reason = Reason(failed);
-        string fullStop = fate.Length > 0 && !reason.EndsWith('.') ? "." : "";
-        return new RaftKvException($"{at.Address}: {reason}{fullStop}{fate}{advice}", outcome, inner: failed) { Error = verdict.Error };
+        string reason = Reason(error);
+        string fullStop = outcomeNote.Length > 0 && !reason.EndsWith('.') ? "." : "";
+        return new RaftKvException($"{connection.Address}: {reason}{fullStop}{outcomeNote}{advice}", outcome, inner: error) { Error = verdict.Error };
     }
 
     /// <summary>Describes why an attempt failed, using the server's message if there is one.</summary>
-    public static string Reason(RpcException failed) => failed.StatusCode == StatusCode.Cancelled ? "The server did not respond before the deadline."
-        : failed.Status.DebugException is { } cause ? Innermost(cause).Message
-        : failed.Status.Detail;
+    public static string Reason(RpcException error) => error.StatusCode == StatusCode.Cancelled ? "The server did not respond before the deadline."
+        : error.Status.DebugException is { } cause ? Innermost(cause).Message
+        : error.Status.Detail;
 
-    private static RaftKvException Stopped(bool mayHaveHappened, Exception? inner) =>
+    private static RaftKvException ClosedError(bool mayHaveHappened, Exception? inner) =>
         new("The client was closed.", mayHaveHappened ? WriteOutcome.Unknown : WriteOutcome.NotApplied, inner: inner) { Error = RaftKvError.Stopped };
 
     private static Exception Innermost(Exception cause) => cause.InnerException is { } inner ? Innermost(inner) : cause;

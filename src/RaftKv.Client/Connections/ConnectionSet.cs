@@ -7,36 +7,36 @@ namespace RaftKv.Client.Connections;
 internal sealed class ConnectionSet(
     IReadOnlyList<Uri> addresses, RaftKvClientOptions options, ChannelFactory channels, TimeProvider time, ILogger log) : IDisposable
 {
-    private readonly Connection[] _all = [.. addresses.Select(address => new Connection(address, options, channels, time, log))];
+    private readonly EndpointConnection[] _all = [.. addresses.Select(address => new EndpointConnection(address, options, channels, time, log))];
 
     // A random start spreads clients that start together over the members.
-    private uint _turn = (uint)Scheduler.Of(time).NextRandom();
+    private uint _roundRobin = (uint)Scheduler.Of(time).NextRandom();
 
     public int Count => _all.Length;
 
-    public IReadOnlyList<Connection> All => _all;
+    public IReadOnlyList<EndpointConnection> All => _all;
 
     /// <summary>How long to wait for an endpoint's probe. With several endpoints, it is only a fraction of the request timeout.</summary>
-    public TimeSpan Patience { get; } = addresses.Count == 1
+    public TimeSpan ProbeTimeout { get; } = addresses.Count == 1
         ? options.RequestTimeout
         : TimeSpan.FromTicks(Math.Min(options.ConnectTimeout.Ticks, options.RequestTimeout.Ticks / (addresses.Count + 1)));
 
     /// <summary>Chooses the next endpoint. It prefers connected endpoints, and connects the others in the background.</summary>
-    public Connection Next()
+    public EndpointConnection Next()
     {
-        uint turn = Interlocked.Increment(ref _turn);
-        Connection? unreached = null;
+        uint start = Interlocked.Increment(ref _roundRobin);
+        EndpointConnection? unconnected = null;
         for (uint i = 0; i < _all.Length; i++)
         {
-            Connection next = _all[(turn + i) % _all.Length];
-            if (next.IsResting)
+            EndpointConnection next = _all[(start + i) % _all.Length];
+            if (next.IsInBackoff)
                 continue;
-            if (next.IsReached)
+            if (next.IsConnected)
                 return next;
-            next.ProbeAside();
-            unreached ??= next;
+            next.ProbeInBackground();
+            unconnected ??= next;
         }
-        return unreached ?? _all[turn % _all.Length];
+        return unconnected ?? _all[start % _all.Length];
     }
 
     /// <summary>The client's clock.</summary>
@@ -44,7 +44,7 @@ internal sealed class ConnectionSet(
 
     /// <summary>Returns the delay before a retry. It is zero until all endpoints have failed, and then grows exponentially, with jitter.</summary>
     /// <remarks>The first pause is about as long as the election after a leader's process has died.</remarks>
-    public TimeSpan PauseAfter(int failures)
+    public TimeSpan RetryDelay(int failures)
     {
         if (failures % Count != 0)
             return TimeSpan.Zero;
@@ -54,7 +54,7 @@ internal sealed class ConnectionSet(
 
     public void Dispose()
     {
-        foreach (Connection connection in _all)
+        foreach (EndpointConnection connection in _all)
             connection.Dispose();
     }
 }

@@ -7,21 +7,21 @@ using Grpc.Net.Client;
 namespace RaftKv.Client.Connections;
 
 /// <summary>The channel to a real server: gRPC over HTTP/2, with or without TLS.</summary>
-internal sealed class HttpChannel : IChannel
+internal sealed class HttpChannel : IGrpcChannel
 {
     private readonly GrpcChannel _channel;
     private readonly HttpClient _http;
     private readonly ClientTls? _tls;
     private readonly Uri _probeAddress;
-    private readonly TimeSpan _silenceMax;
-    private readonly Action _closed;
+    private readonly TimeSpan _keepAliveTimeout;
+    private readonly Action _onClosed;
 
-    public HttpChannel(Uri address, RaftKvClientOptions options, Action closed)
+    public HttpChannel(Uri address, RaftKvClientOptions options, Action onClosed)
     {
-        _closed = closed;
+        _onClosed = onClosed;
         _probeAddress = new Uri(address, "/grpc.health.v1.Health/Check");
         _tls = address.Scheme == Uri.UriSchemeHttps ? new ClientTls(options) : null;
-        _silenceMax = options.KeepAliveInterval / 2;
+        _keepAliveTimeout = options.KeepAliveInterval / 2;
         SocketsHttpHandler handler = new()
         {
             ConnectCallback = ConnectAsync,
@@ -71,23 +71,23 @@ internal sealed class HttpChannel : IChannel
 
     private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
     {
-        DnsEndPoint place = context.DnsEndPoint;
-        IPAddress[] addresses = IPAddress.TryParse(place.Host, out IPAddress? address)
+        DnsEndPoint endPoint = context.DnsEndPoint;
+        IPAddress[] addresses = IPAddress.TryParse(endPoint.Host, out IPAddress? address)
             ? [address]
-            : await Dns.GetHostAddressesAsync(place.Host, cancellationToken).ConfigureAwait(false);
-        Socket socket = await Dialer.DialAsync(addresses, place.Port, cancellationToken).ConfigureAwait(false);
-        TcpKeepalive.Enable(socket, _silenceMax);
-        WatchedStream plain = new(socket, _closed);
+            : await Dns.GetHostAddressesAsync(endPoint.Host, cancellationToken).ConfigureAwait(false);
+        Socket socket = await ParallelSocketDialer.DialAsync(addresses, endPoint.Port, cancellationToken).ConfigureAwait(false);
+        TcpKeepalive.Enable(socket, _keepAliveTimeout);
+        CloseNotifyingStream plain = new(socket, _onClosed);
         // Set up TLS here and not in the handler, which would keep using the certificates that it loaded at startup.
         return _tls is null ? plain : await _tls.SecureAsync(plain, _probeAddress.IdnHost, cancellationToken).ConfigureAwait(false);
     }
 
-    private sealed class WatchedStream(Socket socket, Action closed) : NetworkStream(socket, ownsSocket: true)
+    private sealed class CloseNotifyingStream(Socket socket, Action onClosed) : NetworkStream(socket, ownsSocket: true)
     {
         protected override void Dispose(bool disposing)
         {
             if (disposing)
-                closed();
+                onClosed();
             base.Dispose(disposing);
         }
     }

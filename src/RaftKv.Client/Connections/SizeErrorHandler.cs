@@ -8,8 +8,8 @@ namespace RaftKv.Client.Connections;
 /// </summary>
 internal sealed class SizeErrorHandler(HttpMessageHandler inner) : DelegatingHandler(inner)
 {
-    public const string OfDotNet = "Received message exceeds the maximum configured message size.";
-    public const string OfEtcd = "grpc: received message larger than max";
+    public const string DotNetMessage = "Received message exceeds the maximum configured message size.";
+    public const string EtcdMessage = "grpc: received message larger than max";
 
     private const string Header = "grpc-message";
 
@@ -17,10 +17,11 @@ internal sealed class SizeErrorHandler(HttpMessageHandler inner) : DelegatingHan
     {
         HttpResponseMessage response = await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
         // An error that precedes any response has its status in the headers instead of the trailers.
-        if (response.Headers.NonValidated.TryGetValues(Header, out HeaderStringValues text) && Uri.UnescapeDataString(text.ToString()) == OfDotNet)
+        if (response.Headers.NonValidated.TryGetValues(Header, out HeaderStringValues text)
+            && Uri.UnescapeDataString(text.ToString()) == DotNetMessage)
         {
             response.Headers.Remove(Header);
-            response.Headers.TryAddWithoutValidation(Header, OfEtcd);
+            response.Headers.TryAddWithoutValidation(Header, EtcdMessage);
         }
         return response;
     }

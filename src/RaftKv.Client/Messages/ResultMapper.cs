@@ -35,8 +35,8 @@ internal static class ResultMapper
     public static TransactionResult Transact(TxnResponse response)
     {
         long revision = response.Header.Revision;
-        long running = Changes(response) ? revision - 1 : revision;
-        return Transact(response, revision, ref running);
+        long currentRevision = HasChanges(response) ? revision - 1 : revision;
+        return Transact(response, revision, ref currentRevision);
     }
 
     public static WatchEvent Event(Event change) => new()
@@ -53,32 +53,32 @@ internal static class ResultMapper
         if (pairs.Count == 0)
             return [];
         KeyValue[] all = new KeyValue[pairs.Count];
-        for (int at = 0; at < all.Length; at++)
-            all[at] = Pair(pairs[at]);
+        for (int index = 0; index < all.Length; index++)
+            all[index] = Pair(pairs[index]);
         return all;
     }
 
-    private static TransactionResult Transact(TxnResponse response, long revision, ref long running)
+    private static TransactionResult Transact(TxnResponse response, long revision, ref long currentRevision)
     {
         OperationResult[] results = new OperationResult[response.Responses.Count];
-        for (int at = 0; at < results.Length; at++)
+        for (int index = 0; index < results.Length; index++)
         {
-            ResponseOp operation = response.Responses[at];
-            running = IsChange(operation) ? revision : running;
-            results[at] = operation.ResponseCase switch
+            ResponseOp operation = response.Responses[index];
+            currentRevision = IsChange(operation) ? revision : currentRevision;
+            results[index] = operation.ResponseCase switch
             {
-                ResponseOp.ResponseOneofCase.ResponsePut => Put(operation.ResponsePut, running),
-                ResponseOp.ResponseOneofCase.ResponseDeleteRange => Delete(operation.ResponseDeleteRange, running),
-                ResponseOp.ResponseOneofCase.ResponseRange => Range(operation.ResponseRange, running),
-                ResponseOp.ResponseOneofCase.ResponseTxn => Transact(operation.ResponseTxn, revision, ref running),
+                ResponseOp.ResponseOneofCase.ResponsePut => Put(operation.ResponsePut, currentRevision),
+                ResponseOp.ResponseOneofCase.ResponseDeleteRange => Delete(operation.ResponseDeleteRange, currentRevision),
+                ResponseOp.ResponseOneofCase.ResponseRange => Range(operation.ResponseRange, currentRevision),
+                ResponseOp.ResponseOneofCase.ResponseTxn => Transact(operation.ResponseTxn, revision, ref currentRevision),
                 _ => throw new UnreachableException(),
             };
         }
-        return new TransactionResult { Revision = running, Succeeded = response.Succeeded, Results = results };
+        return new TransactionResult { Revision = currentRevision, Succeeded = response.Succeeded, Results = results };
     }
 
-    private static bool Changes(TxnResponse response) => response.Responses.Any(operation =>
-        IsChange(operation) || (operation.ResponseCase == ResponseOp.ResponseOneofCase.ResponseTxn && Changes(operation.ResponseTxn)));
+    private static bool HasChanges(TxnResponse response) => response.Responses.Any(operation =>
+        IsChange(operation) || (operation.ResponseCase == ResponseOp.ResponseOneofCase.ResponseTxn && HasChanges(operation.ResponseTxn)));
 
     private static bool IsChange(ResponseOp operation) => operation.ResponseCase == ResponseOp.ResponseOneofCase.ResponsePut
         || operation is { ResponseCase: ResponseOp.ResponseOneofCase.ResponseDeleteRange, ResponseDeleteRange.Deleted: > 0 };

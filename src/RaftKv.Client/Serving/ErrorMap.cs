@@ -11,11 +11,11 @@ internal static class ErrorMap
     /// <param name="isRead">Whether the call only reads. etcd reports a missing leader differently for reads and writes.</param>
     public static Status? Translate(Exception exception, bool isRead) => exception switch
     {
-        RpcException known => known.Status,
+        RpcException rpcError => rpcError.Status,
         InvalidRequestException invalid => Translate(invalid),
         CompactedException => EtcdStatus.Compacted,
         FutureRevisionException => EtcdStatus.FutureRevision,
-        RaftKvException failed => Translate(failed, isRead),
+        RaftKvException error => Translate(error, isRead),
         ObjectDisposedException => EtcdStatus.Stopped,
         OperationCanceledException => EtcdStatus.Canceled,
         // The client's connection broke. The store reports its own I/O errors with other exception types.
@@ -32,7 +32,7 @@ internal static class ErrorMap
         _ => new Status(StatusCode.InvalidArgument, $"etcdserver: {invalid.Message}"),
     };
 
-    private static Status Translate(RaftKvException failed, bool isRead) => WriteStatuses.ErrorToReport(failed) switch
+    private static Status Translate(RaftKvException error, bool isRead) => WriteStatuses.ErrorToReport(error) switch
     {
         RaftKvError.Busy => EtcdStatus.TooManyRequests,
         RaftKvError.TooLarge => EtcdStatus.RequestTooLarge,
@@ -48,14 +48,14 @@ internal static class ErrorMap
         RaftKvError.NoSpace => EtcdStatus.NoSpace,
         RaftKvError.Witness => new Status(StatusCode.Unavailable, WriteStatuses.Witness),
         // Clients retry after Unavailable, so use other codes for this error, which a retry would only repeat.
-        RaftKvError.AnswerTooLarge => failed.Outcome switch
+        RaftKvError.AnswerTooLarge => error.Outcome switch
         {
-            WriteOutcome.Applied => new Status(StatusCode.ResourceExhausted, WriteStatuses.AnswerNotKept),
+            WriteOutcome.Applied => new Status(StatusCode.ResourceExhausted, WriteStatuses.ResponseNotKept),
             WriteOutcome.Unknown => new Status(StatusCode.Aborted, WriteStatuses.BranchUnknown),
-            _ => new Status(StatusCode.InvalidArgument, WriteStatuses.AnswerTooLarge),
+            _ => new Status(StatusCode.InvalidArgument, WriteStatuses.ResponseTooLarge),
         },
-        RaftKvError.MembershipRefused or RaftKvError.InvalidOptions => new Status(StatusCode.FailedPrecondition, $"etcdserver: {failed.Message}"),
+        RaftKvError.MembershipRefused or RaftKvError.InvalidOptions => new Status(StatusCode.FailedPrecondition, $"etcdserver: {error.Message}"),
         RaftKvError.AccessDenied => EtcdStatus.PermissionDenied,
-        _ => new Status(StatusCode.Unavailable, $"etcdserver: {failed.Message}"),
+        _ => new Status(StatusCode.Unavailable, $"etcdserver: {error.Message}"),
     };
 }

@@ -25,8 +25,8 @@ internal static class EtcdStatus
     public static readonly Status LeaseTooLong = new(StatusCode.OutOfRange, "etcdserver: too large lease TTL");
 
     public static readonly Status SessionExpired = new(StatusCode.Unknown, "mutex: session is expired");
-    public static readonly Status NobodyElected = new(StatusCode.Unknown, "election: no leader");
-    public static readonly Status NotElected = new(StatusCode.Unknown, "election: not leader");
+    public static readonly Status ElectionNoLeader = new(StatusCode.Unknown, "election: no leader");
+    public static readonly Status ElectionNotLeader = new(StatusCode.Unknown, "election: not leader");
     public static readonly Status LeaderNotProvided = new(StatusCode.Unknown, "\"leader\" field must be provided");
 
     public static readonly Status RootMissing = Precondition("root user does not exist");
@@ -44,7 +44,7 @@ internal static class EtcdStatus
     public static readonly Status AuthNotEnabled = Precondition("authentication is not enabled");
     public static readonly Status AuthFailed =
         new(StatusCode.InvalidArgument, "etcdserver: authentication failed, invalid user ID or password");
-    public static readonly Status PasswordForNone =
+    public static readonly Status NoPasswordUser =
         new(StatusCode.Unknown, "auth: authentication failed, password was given for no password user");
     public static readonly Status HashNotBase64 =
         new(StatusCode.InvalidArgument, "etcdserver: hashedPassword is not base64; encode the bcrypt hash in base64, or set password instead");
@@ -81,7 +81,7 @@ internal static class EtcdStatus
     public static readonly Status DeadlineExceeded = new(StatusCode.DeadlineExceeded, "context deadline exceeded");
     public static readonly Status Canceled = new(StatusCode.Cancelled, "context canceled");
 
-    private static Status Precondition(string what) => new(StatusCode.FailedPrecondition, "etcdserver: " + what);
+    private static Status Precondition(string message) => new(StatusCode.FailedPrecondition, "etcdserver: " + message);
 
     /// <summary>The exception that ends a call with a status.</summary>
     public static RpcException Error(this Status status) => new(status, status.Detail);
@@ -91,7 +91,7 @@ internal static class EtcdStatus
         new Status(StatusCode.ResourceExhausted, $"grpc: received message larger than max ({bytes} vs. {bytesMax})").Error();
 
     /// <summary>Rejects a response that can never fit in memory. The text begins like gRPC's own error.</summary>
-    public static RpcException AnswerTooLarge(long bytesMax) => new Status(
+    public static RpcException ResponseTooLarge(long bytesMax) => new Status(
         StatusCode.ResourceExhausted,
         $"grpc: trying to send message larger than max ({bytesMax} bytes); set a limit, or list in the order of keys outside a transaction").Error();
 

@@ -15,15 +15,15 @@ internal static class SessionWriter
             return (T?)await store.WriteOnceAsync(operation, id, cancellationToken).ConfigureAwait(false)
                 ?? throw new Status(StatusCode.FailedPrecondition, WriteStatuses.NoSession).Error();
         }
-        catch (RaftKvException failed) when (failed.Error == RaftKvError.AnswerTooLarge)
+        catch (RaftKvException error) when (error.Error == RaftKvError.AnswerTooLarge)
         {
             // Clients of release 0.1 know only two of these texts. Send the others as Aborted, which those clients report as unknown and do not
             // retry.
-            string text = WriteStatuses.OfLostResponse(failed, operation);
-            bool isOld = text is WriteStatuses.AnswerNotKept or WriteStatuses.AnswerTooLarge;
-            throw new Status(isOld ? StatusCode.ResourceExhausted : StatusCode.Aborted, text).Error();
+            string text = WriteStatuses.ForLostResponse(error, operation);
+            bool isKnownToOldClients = text is WriteStatuses.ResponseNotKept or WriteStatuses.ResponseTooLarge;
+            throw new Status(isKnownToOldClients ? StatusCode.ResourceExhausted : StatusCode.Aborted, text).Error();
         }
-        catch (RaftKvException failed) when (WriteStatuses.ErrorToReport(failed) == RaftKvError.Busy)
+        catch (RaftKvException error) when (WriteStatuses.ErrorToReport(error) == RaftKvError.Busy)
         {
             // This code tells the client that the write was not applied.
             throw new Status(StatusCode.ResourceExhausted, WriteStatuses.TooManyRequests).Error();

@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Services;
 /// <summary>Converts etcd's transaction requests to the store's transactions.</summary>
 internal static class TransactionReader
 {
-    private static readonly PutOptions Plain = new();
+    private static readonly PutOptions DefaultPutOptions = new();
 
     public static Transaction Read(TxnRequest request) =>
         Transaction.When([.. request.Compare.Select(Read)]).Then([.. request.Success.Select(Read)]).Else([.. request.Failure.Select(Read)]);
@@ -22,7 +22,7 @@ internal static class TransactionReader
         if (put.IgnoreLease && put.Lease != 0)
             throw EtcdStatus.LeaseProvided.Error();
         if (put is { PrevKv: false, Lease: 0, IgnoreValue: false, IgnoreLease: false })
-            return Plain;
+            return DefaultPutOptions;
         return new PutOptions
         {
             ReturnPrevious = put.PrevKv,
@@ -64,25 +64,25 @@ internal static class TransactionReader
         _ => throw EtcdStatus.KeyNotFound.Error(),
     };
 
-    private static Operation Read(RangeRequest range) => Operation.Range(Conversions.Range(range.Key, range.RangeEnd), Options(range));
+    private static Operation Read(RangeRequest range) => Operation.Range(WireConverter.Range(range.Key, range.RangeEnd), Options(range));
 
     private static Operation Read(DeleteRangeRequest delete) =>
-        Operation.Delete(Conversions.Range(delete.Key, delete.RangeEnd), new DeleteOptions { ReturnPrevious = delete.PrevKv });
+        Operation.Delete(WireConverter.Range(delete.Key, delete.RangeEnd), new DeleteOptions { ReturnPrevious = delete.PrevKv });
 
     private static Compare Read(Wire.Compare compare)
     {
-        KeyRange keys = Conversions.Range(compare.Key, compare.RangeEnd);
+        KeyRange keys = WireConverter.Range(compare.Key, compare.RangeEnd);
         return compare.Target switch
         {
-            Wire.Compare.Types.CompareTarget.Version => Relate(Compare.Version(keys), compare, compare.Version),
-            Wire.Compare.Types.CompareTarget.Create => Relate(Compare.CreateRevision(keys), compare, compare.CreateRevision),
-            Wire.Compare.Types.CompareTarget.Mod => Relate(Compare.ModRevision(keys), compare, compare.ModRevision),
-            Wire.Compare.Types.CompareTarget.Value => Relate(Compare.Value(keys), compare),
-            _ => Relate(Compare.Lease(keys), compare, compare.Lease),
+            Wire.Compare.Types.CompareTarget.Version => ToCompare(Compare.Version(keys), compare, compare.Version),
+            Wire.Compare.Types.CompareTarget.Create => ToCompare(Compare.CreateRevision(keys), compare, compare.CreateRevision),
+            Wire.Compare.Types.CompareTarget.Mod => ToCompare(Compare.ModRevision(keys), compare, compare.ModRevision),
+            Wire.Compare.Types.CompareTarget.Value => ToCompare(Compare.Value(keys), compare),
+            _ => ToCompare(Compare.Lease(keys), compare, compare.Lease),
         };
     }
 
-    private static Compare Relate(CompareNumber stored, Wire.Compare compare, long number) => compare.Result switch
+    private static Compare ToCompare(CompareNumber stored, Wire.Compare compare, long number) => compare.Result switch
     {
         Wire.Compare.Types.CompareResult.Greater => stored.Greater(number),
         Wire.Compare.Types.CompareResult.Less => stored.Less(number),
@@ -90,7 +90,7 @@ internal static class TransactionReader
         _ => stored.Equal(number),
     };
 
-    private static Compare Relate(CompareValue stored, Wire.Compare compare) => compare.Result switch
+    private static Compare ToCompare(CompareValue stored, Wire.Compare compare) => compare.Result switch
     {
         Wire.Compare.Types.CompareResult.Greater => stored.Greater(compare.Value.Memory),
         Wire.Compare.Types.CompareResult.Less => stored.Less(compare.Value.Memory),

@@ -11,14 +11,14 @@ internal static class TransactionWriter
     public static TxnResponse Write(TxnRequest request, TransactionResult result, ResponseHeader header)
     {
         TxnResponse response = new() { Header = header, Succeeded = result.Succeeded };
-        RepeatedField<RequestOp> ran = result.Succeeded ? request.Success : request.Failure;
+        RepeatedField<RequestOp> executed = result.Succeeded ? request.Success : request.Failure;
         response.Responses.Capacity = result.Results.Count;
         // All puts have the transaction's revision, so those that return no pair share one message.
         ResponseOp? put = null;
-        for (int at = 0; at < result.Results.Count; at++)
+        for (int index = 0; index < result.Results.Count; index++)
         {
-            OperationResult inner = result.Results[at];
-            response.Responses.Add(inner is PutResult { Previous: null } ? put ??= Write(ran[at], inner) : Write(ran[at], inner));
+            OperationResult inner = result.Results[index];
+            response.Responses.Add(inner is PutResult { Previous: null } ? put ??= Write(executed[index], inner) : Write(executed[index], inner));
         }
         return response;
     }
@@ -28,9 +28,9 @@ internal static class TransactionWriter
         ResponseHeader header = new() { Revision = result.Revision };
         return result switch
         {
-            PutResult put => new ResponseOp { ResponsePut = Conversions.Put(put, header) },
-            DeleteResult delete => new ResponseOp { ResponseDeleteRange = Conversions.Delete(delete, header) },
-            RangeResult range => new ResponseOp { ResponseRange = Conversions.Range(range, header) },
+            PutResult put => new ResponseOp { ResponsePut = WireConverter.Put(put, header) },
+            DeleteResult delete => new ResponseOp { ResponseDeleteRange = WireConverter.Delete(delete, header) },
+            RangeResult range => new ResponseOp { ResponseRange = WireConverter.Range(range, header) },
             TransactionResult nested => new ResponseOp { ResponseTxn = Write(request.RequestTxn, nested, new ResponseHeader()) },
             _ => throw new UnreachableException(),
         };

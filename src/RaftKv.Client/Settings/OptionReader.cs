@@ -27,7 +27,7 @@ internal static class OptionReader
     {
         if (!Setters.TryGetValue(name, out Func<RaftKvClientOptions, string, string?>? set))
             return $"is not a client option. The options are {string.Join(", ", Setters.Keys)}.";
-        return set(options, value) is { } wanted ? $"is '{SecretText.Show(value)}', but must be {wanted}." : null;
+        return set(options, value) is { } expected ? $"is '{SecretText.Redact(value)}', but must be {expected}." : null;
     }
 
     private static Func<RaftKvClientOptions, string, string?> Text(Action<RaftKvClientOptions, string> set) => (options, value) =>
@@ -39,15 +39,15 @@ internal static class OptionReader
     private static Func<RaftKvClientOptions, string, string?> Duration(Action<RaftKvClientOptions, TimeSpan> set) => (options, value) =>
     {
         if (DurationText.Parse(value) is not { } time)
-            return DurationText.Wanted;
+            return DurationText.ExpectedFormat;
         set(options, time);
         return null;
     };
 
     private static Func<RaftKvClientOptions, string, string?> Size(Action<RaftKvClientOptions, int> set) => (options, value) =>
     {
-        if (!int.TryParse(ValueText.InBytes(value), CultureInfo.InvariantCulture, out int bytes))
-            return ValueText.SizeWanted;
+        if (!int.TryParse(ValueText.ExpandSize(value), CultureInfo.InvariantCulture, out int bytes))
+            return ValueText.ExpectedSize;
         set(options, bytes);
         return null;
     };

@@ -24,31 +24,31 @@ internal sealed class ClientMetrics : IDisposable
 
     /// <summary>Records a completed request.</summary>
     /// <param name="time">The client's clock.</param>
-    /// <param name="since">The timestamp at which the request began.</param>
+    /// <param name="startedAt">The timestamp at which the request began.</param>
     /// <param name="outcome">The outcome of a failed request, or null if the request succeeded.</param>
-    public void Ended(TimeProvider time, long since, WriteOutcome? outcome = null)
+    public void RecordRequest(TimeProvider time, long startedAt, WriteOutcome? outcome = null)
     {
         if (!_requests.Enabled)
             return;
-        string told = outcome switch
+        string outcomeTag = outcome switch
         {
             null => "answered",
             WriteOutcome.Unknown => "unknown",
             WriteOutcome.NotApplied => "not_applied",
             _ => "applied",
         };
-        _requests.Record(time.GetElapsedTime(since).TotalSeconds, new KeyValuePair<string, object?>("raftkv.outcome", told));
+        _requests.Record(time.GetElapsedTime(startedAt).TotalSeconds, new KeyValuePair<string, object?>("raftkv.outcome", outcomeTag));
     }
 
     /// <summary>Counts a failed attempt. The request may still succeed at another endpoint.</summary>
-    public void Failed(string endPoint, RaftKvError error) =>
+    public void RecordFailure(string endPoint, RaftKvError error) =>
         _failures.Add(1, new TagList { { "raftkv.endpoint", endPoint }, { "raftkv.error", error.ToString() } });
 
     /// <summary>Counts a new watch stream.</summary>
-    public void StreamBegun(string endPoint) => _streams.Add(1, new KeyValuePair<string, object?>("raftkv.endpoint", endPoint));
+    public void RecordStreamStarted(string endPoint) => _streams.Add(1, new KeyValuePair<string, object?>("raftkv.endpoint", endPoint));
 
     /// <summary>Adjusts the number of active watches.</summary>
-    public void Watching(int change) => Interlocked.Add(ref _watches, change);
+    public void AddActiveWatches(int change) => Interlocked.Add(ref _watches, change);
 
     public void Dispose() => _meter.Dispose();
 }

@@ -11,8 +11,8 @@ namespace RaftKv.Client.Watching;
 /// </summary>
 internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long next, int bufferBytes)
 {
-    private readonly Interval _interval = Interval.Of(range);
-    private readonly List<WatchEvent> _part = [];
+    private readonly EtcdKeyRange _interval = EtcdKeyRange.Of(range);
+    private readonly List<WatchEvent> _pendingEvents = [];
 
     // Bounded by _readyBytes: when the buffer is full, the watch is canceled at the server.
     private readonly Channel<(WatchBatch Batch, long Bytes)> _ready =
@@ -22,7 +22,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
     private int _isPaused;
 
     /// <summary>The first revision that has not been queued for the consumer.</summary>
-    public long Next { get; private set; } = next;
+    public long NextRevision { get; private set; } = next;
 
     /// <summary>The watch's ID on the current stream, or 0 if no server has the watch.</summary>
     public long Id { get; set; }
@@ -37,12 +37,12 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
     public WatchCreateRequest Request(long id)
     {
         // Drop the fragments of an incomplete revision, because the server sends them again.
-        _part.Clear();
+        _pendingEvents.Clear();
         WatchCreateRequest request = new()
         {
             Key = _interval.Key,
             RangeEnd = _interval.End,
-            StartRevision = Next,
+            StartRevision = NextRevision,
             WatchId = id,
             PrevKv = options.IncludePrevious,
             Fragment = true,
@@ -61,20 +61,20 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
     {
         if (response.Events.Count == 0)
         {
-            if (response.Header.Revision < Next || _part.Count > 0)
+            if (response.Header.Revision < NextRevision || _pendingEvents.Count > 0)
                 return;
             if (options.ReportsProgress)
                 Deliver([], response.Header.Revision, 0);
-            Next = response.Header.Revision + 1;
+            NextRevision = response.Header.Revision + 1;
             return;
         }
         foreach (Event change in response.Events)
         {
-            if (change.Kv.ModRevision >= Next)
-                _part.Add(ResultMapper.Event(change));
+            if (change.Kv.ModRevision >= NextRevision)
+                _pendingEvents.Add(ResultMapper.Event(change));
         }
-        if (_part.Count > 0)
-            DeliverWhole(isLastWhole: !response.Fragment);
+        if (_pendingEvents.Count > 0)
+            DeliverCompleteRevisions(isLastComplete: !response.Fragment);
     }
 
     /// <summary>Ends the watch. The consumer first receives the batches that are already queued.</summary>
@@ -111,21 +111,21 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
     }
 
     // Delivers only complete revisions. The last revision of a fragment may continue in the next response.
-    private void DeliverWhole(bool isLastWhole)
+    private void DeliverCompleteRevisions(bool isLastComplete)
     {
         int from = 0;
         long bytes = 0;
-        for (int at = 0; at < _part.Count; at++)
+        for (int index = 0; index < _pendingEvents.Count; index++)
         {
-            bytes += Size(_part[at]);
-            bool isLast = at + 1 == _part.Count;
-            bool isWhole = isLast ? isLastWhole : _part[at + 1].Revision != _part[at].Revision;
-            if (!isWhole || (!isLast && bytes < options.BatchBytesMax))
+            bytes += Size(_pendingEvents[index]);
+            bool isLast = index + 1 == _pendingEvents.Count;
+            bool isComplete = isLast ? isLastComplete : _pendingEvents[index + 1].Revision != _pendingEvents[index].Revision;
+            if (!isComplete || (!isLast && bytes < options.BatchBytesMax))
                 continue;
-            Deliver(_part.GetRange(from, at + 1 - from), _part[at].Revision, bytes);
-            (from, bytes) = (at + 1, 0);
+            Deliver(_pendingEvents.GetRange(from, index + 1 - from), _pendingEvents[index].Revision, bytes);
+            (from, bytes) = (index + 1, 0);
         }
-        _part.RemoveRange(0, from);
+        _pendingEvents.RemoveRange(0, from);
     }
 
     private void Deliver(List<WatchEvent> events, long revision, long bytes)
@@ -134,7 +134,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
         bytes++;
         Interlocked.Add(ref _readyBytes, bytes);
         _ready.Writer.TryWrite((new WatchBatch { Revision = revision, Events = events }, bytes));
-        Next = revision + 1;
+        NextRevision = revision + 1;
     }
 
     private static long Size(WatchEvent change) => change.Key.Length + (change.Current?.Value.Length ?? 0) + (change.Previous?.Value.Length ?? 0);

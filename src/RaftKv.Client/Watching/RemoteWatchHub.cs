@@ -14,29 +14,29 @@ namespace RaftKv.Client.Watching;
 /// a new group. Moving an idle watch would resume it from its last event, which may be compacted by then.
 /// </remarks>
 internal sealed class RemoteWatchHub(
-    ConnectionSet connections, Login login, int bufferBytes, ClientMetrics metrics, ILogger log, CancellationToken stopping)
+    ConnectionSet connections, ClientLogin login, int bufferBytes, ClientMetrics metrics, ILogger log, CancellationToken stopping)
 {
     // Also guards the groups and their watches.
     private readonly Lock _lock = new();
-    private readonly Dictionary<RemoteWatch, WatchGroup> _groupOf = [];
-    private readonly List<WatchGroup> _groups = [];
+    private readonly Dictionary<RemoteWatch, RemoteWatchGroup> _groupOf = [];
+    private readonly List<RemoteWatchGroup> _groups = [];
     private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Delivers the changes of a range.</summary>
     /// <param name="range">The keys.</param>
     /// <param name="options">The watch's options.</param>
-    /// <param name="from">The first revision.</param>
+    /// <param name="startRevision">The first revision.</param>
     /// <param name="cancellationToken">Ends the watch with <see cref="OperationCanceledException"/>.</param>
-    public async IAsyncEnumerable<WatchBatch> FollowAsync(
-        KeyRange range, WatchOptions options, Task<long> from, [EnumeratorCancellation] CancellationToken cancellationToken)
+    public async IAsyncEnumerable<WatchBatch> WatchAsync(
+        KeyRange range, WatchOptions options, Task<long> startRevision, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        long next = await from.WaitAsync(cancellationToken).ConfigureAwait(false);
+        long next = await startRevision.WaitAsync(cancellationToken).ConfigureAwait(false);
         // Servers reject an empty range. Nothing can change in it, so wait until the client closes. Joining then fails.
-        if (Interval.IsEmpty(range))
+        if (EtcdKeyRange.IsEmpty(range))
             await _closed.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         RemoteWatch watch = new(range, options, next, bufferBytes);
-        Join(watch);
-        metrics.Watching(1);
+        AddToGroup(watch);
+        metrics.AddActiveWatches(1);
         try
         {
             while (true)
@@ -44,8 +44,8 @@ internal sealed class RemoteWatchHub(
         }
         finally
         {
-            metrics.Watching(-1);
-            Leave(watch);
+            metrics.AddActiveWatches(-1);
+            RemoveFromGroup(watch);
         }
     }
 
@@ -64,7 +64,7 @@ internal sealed class RemoteWatchHub(
 
     private static ObjectDisposedException Closed() => new(nameof(RaftKvClient));
 
-    private void Join(RemoteWatch watch)
+    private void AddToGroup(RemoteWatch watch)
     {
         lock (_lock)
         {
@@ -73,17 +73,17 @@ internal sealed class RemoteWatchHub(
             if (_groups is not [.., { IsRetired: false }])
             {
                 _groups.RemoveAll(group => group.HasEnded);
-                _groups.Add(new WatchGroup(_lock, connections, login, metrics, log, moveOn: Join, stopping));
+                _groups.Add(new RemoteWatchGroup(_lock, connections, login, metrics, log, reassign: AddToGroup, stopping));
             }
             (_groupOf[watch] = _groups[^1]).Add(watch);
         }
     }
 
-    private void Leave(RemoteWatch watch)
+    private void RemoveFromGroup(RemoteWatch watch)
     {
         lock (_lock)
         {
-            if (_groupOf.Remove(watch, out WatchGroup? group))
+            if (_groupOf.Remove(watch, out RemoteWatchGroup? group))
                 group.Remove(watch);
         }
     }

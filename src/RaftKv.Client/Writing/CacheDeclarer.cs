@@ -15,24 +15,24 @@ internal sealed class CacheDeclarer(CallRunner calls, TimeProvider time, ILogger
     /// <summary>Declares the put's key prefix if necessary. If the servers reject the declaration, the put is still sent.</summary>
     public async ValueTask BeforePutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
-        if (_declarations.Due(key, value, options) is not { } prefix)
+        if (_declarations.FindUndeclared(key, value, options) is not { } prefix)
             return;
         DeclareCacheRequest request = new() { KeyPrefix = ByteString.CopyFrom(prefix.Span) };
         // Send the declaration as a read: it is safe to retry, and if it fails, the caller's put was definitely not applied.
         if (await calls.RunAsync(CallKind.Read, attempt => SendAsync(request, attempt), token).ConfigureAwait(false) is not { } refusal)
-            _declarations.Declared(prefix);
-        else if (_declarations.Refused())
+            _declarations.MarkDeclared(prefix);
+        else if (_declarations.RecordRefusal())
             ClientLog.CacheStaysInHistory(log, refusal);
     }
 
-    private static async Task<string?> SendAsync(DeclareCacheRequest request, Attempt attempt)
+    private static async Task<string?> SendAsync(DeclareCacheRequest request, CallAttempt attempt)
     {
         try
         {
-            await attempt.At.Writes.DeclareCacheAsync(request, attempt.Options).ConfigureAwait(false);
+            await attempt.Endpoint.Writes.DeclareCacheAsync(request, attempt.Options).ConfigureAwait(false);
             return null;
         }
-        catch (RpcException failed) when (failed.Status.DebugException is null && Failures.Judge(failed).Retry is Retry.Never or Retry.Elsewhere)
+        catch (RpcException failed) when (failed.Status.DebugException is null && RpcErrors.Classify(failed).Retry is Retry.Never or Retry.Elsewhere)
         {
             return failed.Status.Detail;
         }

@@ -5,7 +5,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Client.Writing;
 
 /// <summary>Sends puts and transactions with a lease in place of each <see cref="PutOptions.TimeToLive"/>, which the etcd API lacks.</summary>
-internal sealed class RemoteExpiringWrites(Writer writer, SharedLeases leases)
+internal sealed class RemoteExpiringWrites(ClientWriter writer, SharedLeases leases)
 {
     public ValueTask<SessionResult> PutAsync(PutRequest request, PutOptions? options, CancellationToken cancellationToken)
     {

@@ -20,15 +20,15 @@ internal static class SessionWrites
     /// <summary>
     /// Whether the response contains no key-value pairs. Other responses can be large, so they need a separate call with its own memory limits.
     /// </summary>
-    public static bool HasSmallAnswer(SessionWrite write) => write.RequestCase switch
+    public static bool HasSmallResponse(SessionWrite write) => write.RequestCase switch
     {
         SessionWrite.RequestOneofCase.Put => !write.Put.PrevKv,
         SessionWrite.RequestOneofCase.DeleteRange => !write.DeleteRange.PrevKv,
-        SessionWrite.RequestOneofCase.Txn => HasSmallAnswer(write.Txn),
+        SessionWrite.RequestOneofCase.Txn => HasSmallResponse(write.Txn),
         _ => false,
     };
 
-    private static bool HasSmallAnswer(TxnRequest transaction) => transaction.Success.Concat(transaction.Failure).All(static operation =>
+    private static bool HasSmallResponse(TxnRequest transaction) => transaction.Success.Concat(transaction.Failure).All(static operation =>
         operation is { RequestPut.PrevKv: false } or { RequestDeleteRange.PrevKv: false }
-        || (operation.RequestTxn is { } nested && HasSmallAnswer(nested)));
+        || (operation.RequestTxn is { } nested && HasSmallResponse(nested)));
 }

@@ -9,7 +9,7 @@ namespace RaftKv.Client.Writing;
 internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler scheduler) : TaskCompletionSource<SessionResult>
 {
     private const int Waiting = 0;
-    private const int Taken = 1;
+    private const int Claimed = 1;
     private const int Dropped = 2;
 
     private int _state;
@@ -19,7 +19,7 @@ internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler sch
     public int Bytes => bytes;
 
     /// <summary>Claims the write for sending. Returns false if it has already failed as unsent.</summary>
-    public bool TryTake() => Interlocked.CompareExchange(ref _state, Taken, Waiting) == Waiting;
+    public bool TryClaim() => Interlocked.CompareExchange(ref _state, Claimed, Waiting) == Waiting;
 
     /// <summary>Completes the attempt with the server's result.</summary>
     public void Complete(SessionResult result)
@@ -34,22 +34,22 @@ internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler sch
     }
 
     /// <summary>Fails the attempt because its caller has stopped waiting.</summary>
-    public void GiveUp()
+    public void Cancel()
     {
         Status status = new(StatusCode.Cancelled, "");
         Fail(TryDrop() ? new UnsentException(status) : new RpcException(status));
     }
 
     /// <summary>Fails the attempt because the stream ended. For a write that was sent, the outcome is unknown whatever the stream's status.</summary>
-    public void Lose(Status status) => Fail(TryDrop()
+    public void FailOnStreamEnd(Status status) => Fail(TryDrop()
         ? new UnsentException(status)
         : new RpcException(new Status(StatusCode.Unavailable, $"The stream of writes has ended: {status.Detail}", status.DebugException)));
 
-    private void Fail(RpcException failed)
+    private void Fail(RpcException error)
     {
         using (scheduler.Enter())
-            TrySetException(failed);
+            TrySetException(error);
     }
 
-    private bool TryDrop() => Interlocked.CompareExchange(ref _state, Dropped, Waiting) != Taken;
+    private bool TryDrop() => Interlocked.CompareExchange(ref _state, Dropped, Waiting) != Claimed;
 }

@@ -1,6 +1,6 @@
 using System.Buffers.Text;
 using Microsoft.AspNetCore.Http;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Endpoints;
 
@@ -16,30 +16,30 @@ internal sealed class FolderReader(KeyValueStore store, ConfidentialKeys hidden,
     /// <param name="after">The last key or folder of the previous page, or empty for the first page.</param>
     /// <param name="entriesMax">The maximum number of keys and folders.</param>
     /// <param name="previewBytes">The maximum number of bytes to show of each value.</param>
-    public async Task<KeyPageAnswer> ReadAsync(byte[] prefix, byte[] after, int entriesMax, int previewBytes)
+    public async Task<KeyPageResponse> ReadAsync(byte[] prefix, byte[] after, int entriesMax, int previewBytes)
     {
         if (after.Length > 0 && !after.AsSpan().StartsWith(prefix))
             throw new BadHttpRequestException("The continuation key does not begin with the prefix.");
-        List<KeyAnswer> keys = [];
-        List<FolderAnswer> folders = [];
+        List<KeyResponse> keys = [];
+        List<FolderDto> folders = [];
         int searched = 0;
         for (int entries = 0; ; entries++)
         {
-            KeyValue? next = await Keys(Rest(prefix, after), pageSize: 1).FirstOrDefaultAsync(cancellationToken).ConfigureAwait(false);
+            KeyValue? next = await Keys(RemainingRange(prefix, after), pageSize: 1).FirstOrDefaultAsync(cancellationToken).ConfigureAwait(false);
             if (next is null || entries == entriesMax)
             {
                 string? last = next is null ? null : Base64Url.EncodeToString(after);
-                return new KeyPageAnswer { Items = keys, Folders = folders, Next = last, Searched = searched };
+                return new KeyPageResponse { Items = keys, Folders = folders, Next = last, Searched = searched };
             }
             if (FolderOf(next.Key.Span, prefix) is { } folder)
             {
                 int count = await Keys(KeyRange.Prefix(folder), CountPage).Take(CountMax + 1).CountAsync(cancellationToken).ConfigureAwait(false);
-                folders.Add(new FolderAnswer(BytesAnswer.OfKey(folder), Math.Min(count, CountMax), count > CountMax, keys.Count));
+                folders.Add(new FolderDto(DisplayBytes.OfKey(folder), Math.Min(count, CountMax), count > CountMax, keys.Count));
                 (after, searched) = (folder, searched + count);
                 continue;
             }
-            if (await store.GetAsync(next.Key, new ReadOptions { Serializable = true }, cancellationToken).ConfigureAwait(false) is { } whole)
-                keys.Add(KeyAnswer.Of(whole, previewBytes));
+            if (await store.GetAsync(next.Key, new ReadOptions { Serializable = true }, cancellationToken).ConfigureAwait(false) is { } pair)
+                keys.Add(KeyResponse.Of(pair, previewBytes));
             (after, searched) = (next.Key.ToArray(), searched + 1);
         }
     }
@@ -47,7 +47,7 @@ internal sealed class FolderReader(KeyValueStore store, ConfidentialKeys hidden,
     private static byte[]? FolderOf(ReadOnlySpan<byte> key, byte[] prefix) =>
         key[prefix.Length..].IndexOf((byte)'/') is >= 0 and var slash ? key[..(prefix.Length + slash + 1)].ToArray() : null;
 
-    private static KeyRange Rest(byte[] prefix, byte[] after)
+    private static KeyRange RemainingRange(byte[] prefix, byte[] after)
     {
         KeyRange all = KeyRange.Prefix(prefix);
         if (after.Length == 0)
@@ -59,6 +59,6 @@ internal sealed class FolderReader(KeyValueStore store, ConfidentialKeys hidden,
     private IAsyncEnumerable<KeyValue> Keys(KeyRange range, int pageSize)
     {
         RangeOptions options = new() { Serializable = true, KeysOnly = true, PageSize = pageSize };
-        return hidden.Outside(range).ToAsyncEnumerable().SelectMany(part => store.EnumerateAsync(part, options, cancellationToken));
+        return hidden.VisibleParts(range).ToAsyncEnumerable().SelectMany(part => store.EnumerateAsync(part, options, cancellationToken));
     }
 }

@@ -13,7 +13,7 @@ internal sealed class JobEndpoint(JobOperations jobs, ConsoleGate gate)
 
     private async Task SendAsync(HttpContext context)
     {
-        ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
+        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
         JobList list = await jobs.ListAsync(pair => !hidden.Contains(pair.Key), context.RequestAborted).ConfigureAwait(false);
         await ConsoleGate.SendAsync(context, list, WorkJson.Default.JobList).ConfigureAwait(false);
     }

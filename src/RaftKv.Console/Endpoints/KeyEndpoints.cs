@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using RaftKv.Transactions;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Endpoints;
 
@@ -33,7 +33,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
     }
 
     /// <summary>Reads bytes from the query string: UTF-8 text from <c>name</c>, or base64url from <c>nameId</c>.</summary>
-    public static byte[] BytesOf(HttpRequest request, string name)
+    public static byte[] ReadQueryBytes(HttpRequest request, string name)
     {
         string? id = request.Query[name + "Id"];
         return id is null ? Encoding.UTF8.GetBytes(request.Query[name].ToString()) : Base64Url.DecodeFromChars(id);
@@ -41,24 +41,24 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
 
     private async Task ListAsync(HttpContext context)
     {
-        KeyRange range = KeyRange.Prefix(BytesOf(context.Request, "prefix"));
-        byte[] wanted = BytesOf(context.Request, "find");
-        byte[] after = BytesOf(context.Request, "after");
+        KeyRange range = KeyRange.Prefix(ReadQueryBytes(context.Request, "prefix"));
+        byte[] searchText = ReadQueryBytes(context.Request, "find");
+        byte[] after = ReadQueryBytes(context.Request, "after");
         if (after.Length > 0)
         {
             byte[] start = [.. after, 0];
             range = range.End is { } end ? KeyRange.Between(start, end) : KeyRange.From(start);
         }
 
-        RangeOptions options = new() { Serializable = true, KeysOnly = true, PageSize = wanted.Length == 0 ? PageKeys + 1 : SearchPage };
-        List<KeyAnswer> found = [];
+        RangeOptions options = new() { Serializable = true, KeysOnly = true, PageSize = searchText.Length == 0 ? PageKeys + 1 : SearchPage };
+        List<KeyResponse> found = [];
         ReadOnlyMemory<byte> last = default;
         bool hasMore = false;
         int searched = 0;
         // Even the names of confidential keys are hidden, because cache keys often contain tokens.
-        IAsyncEnumerable<KeyValue> shown = (await gate.HiddenFromAsync(context).ConfigureAwait(false)).Outside(range).ToAsyncEnumerable()
+        IAsyncEnumerable<KeyValue> visible = (await gate.GetHiddenKeysAsync(context).ConfigureAwait(false)).VisibleParts(range).ToAsyncEnumerable()
             .SelectMany(part => store.EnumerateAsync(part, options, context.RequestAborted));
-        await foreach (KeyValue pair in shown.ConfigureAwait(false))
+        await foreach (KeyValue pair in visible.ConfigureAwait(false))
         {
             hasMore = found.Count == PageKeys || searched == SearchedKeysMax;
             if (hasMore)
@@ -66,39 +66,41 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
             searched++;
             last = pair.Key;
             // Values are read one by one, as they may be large.
-            if (pair.Key.Span.IndexOf(wanted) >= 0
-                && await store.GetAsync(pair.Key, new ReadOptions { Serializable = true }, context.RequestAborted).ConfigureAwait(false) is { } whole)
-                found.Add(KeyAnswer.Of(whole, PreviewBytes));
+            if (pair.Key.Span.IndexOf(searchText) >= 0
+                && await store.GetAsync(pair.Key, new ReadOptions { Serializable = true }, context.RequestAborted)
+                    .ConfigureAwait(false) is { } withValue)
+                found.Add(KeyResponse.Of(withValue, PreviewBytes));
         }
-        KeyPageAnswer answer = new() { Items = found, Next = hasMore ? Base64Url.EncodeToString(last.Span) : null, Searched = searched };
-        await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.KeyPageAnswer).ConfigureAwait(false);
+        KeyPageResponse response = new() { Items = found, Next = hasMore ? Base64Url.EncodeToString(last.Span) : null, Searched = searched };
+        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.KeyPageResponse).ConfigureAwait(false);
     }
 
     private async Task ListFolderAsync(HttpContext context)
     {
-        ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
-        KeyPageAnswer answer = await new FolderReader(store, hidden, context.RequestAborted)
-            .ReadAsync(BytesOf(context.Request, "prefix"), BytesOf(context.Request, "after"), PageKeys, PreviewBytes).ConfigureAwait(false);
-        await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.KeyPageAnswer).ConfigureAwait(false);
+        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        KeyPageResponse response = await new FolderReader(store, hidden, context.RequestAborted)
+            .ReadAsync(
+                ReadQueryBytes(context.Request, "prefix"), ReadQueryBytes(context.Request, "after"), PageKeys, PreviewBytes).ConfigureAwait(false);
+        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.KeyPageResponse).ConfigureAwait(false);
     }
 
     private async Task GetAsync(HttpContext context)
     {
-        byte[] key = BytesOf(context.Request, "key");
+        byte[] key = ReadQueryBytes(context.Request, "key");
         await gate.RequireAccessAsync(context, key).ConfigureAwait(false);
         if (await store.GetAsync(key, new ReadOptions { Serializable = true }, context.RequestAborted).ConfigureAwait(false) is { } pair)
-            await ConsoleGate.SendAsync(context, KeyAnswer.Of(pair, ValueBytesMax), ConsoleJson.Default.KeyAnswer).ConfigureAwait(false);
+            await ConsoleGate.SendAsync(context, KeyResponse.Of(pair, ValueBytesMax), ConsoleJson.Default.KeyResponse).ConfigureAwait(false);
         else
             await ConsoleGate.RefuseAsync(context, StatusCodes.Status404NotFound, "There is no such key.").ConfigureAwait(false);
     }
 
     private async Task GetHistoryAsync(HttpContext context)
     {
-        byte[] key = BytesOf(context.Request, "key");
+        byte[] key = ReadQueryBytes(context.Request, "key");
         await gate.RequireAccessAsync(context, key).ConfigureAwait(false);
         if (!long.TryParse(context.Request.Query["before"], CultureInfo.InvariantCulture, out long before))
             before = store.Status.Revision + 1;
-        List<KeyAnswer> versions = [];
+        List<KeyResponse> versions = [];
         bool isCompacted = false;
         try
         {
@@ -106,7 +108,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
                 && await store.GetAsync(key, new ReadOptions { Serializable = true, Revision = before - 1 }, context.RequestAborted)
                     .ConfigureAwait(false) is { } pair)
             {
-                versions.Add(KeyAnswer.Of(pair, PreviewBytes));
+                versions.Add(KeyResponse.Of(pair, PreviewBytes));
                 before = pair.Version == 1 ? 0 : pair.ModRevision;
             }
         }
@@ -114,13 +116,13 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
         {
             isCompacted = true;
         }
-        HistoryAnswer answer = new()
+        HistoryResponse response = new()
         {
             Items = versions,
             Before = versions.Count == PageVersions && before > 1 ? before : null,
             IsCompacted = isCompacted,
         };
-        await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.HistoryAnswer).ConfigureAwait(false);
+        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.HistoryResponse).ConfigureAwait(false);
     }
 
     private async Task ChangeAsync(HttpContext context)
@@ -128,16 +130,16 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
         KeyChange change = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.KeyChange).ConfigureAwait(false);
         byte[] key = Base64Url.DecodeFromChars(change.Key);
         await gate.RequireAccessAsync(context, key).ConfigureAwait(false);
-        KeyRange one = KeyRange.Single(key);
+        KeyRange range = KeyRange.Single(key);
         Operation operation = change.Text is { } text
             ? Operation.Put(key, Encoding.UTF8.GetBytes(text), new PutOptions { KeepsLease = change.Revision != 0 })
-            : Operation.Delete(one);
+            : Operation.Delete(range);
         TransactionResult result = await store.TransactAsync(
-            Transaction.When(Compare.ModRevision(one).Equal(change.Revision)).Then(operation), context.RequestAborted).ConfigureAwait(false);
+            Transaction.When(Compare.ModRevision(range).Equal(change.Revision)).Then(operation), context.RequestAborted).ConfigureAwait(false);
         if (result.Succeeded)
         {
-            DoneAnswer done = new(change.Text is null ? "The key was deleted." : "The value was saved.", result.Revision);
-            await ConsoleGate.SendAsync(context, done, ConsoleJson.Default.DoneAnswer).ConfigureAwait(false);
+            SuccessResponse response = new(change.Text is null ? "The key was deleted." : "The value was saved.", result.Revision);
+            await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.SuccessResponse).ConfigureAwait(false);
             return;
         }
         await ConsoleGate.RefuseAsync(

@@ -7,8 +7,7 @@ using RaftKv.Diagnostics;
 using RaftKv.Hosting.Jobs;
 using RaftKv.Leases;
 using RaftKv.Raft;
-using RaftKv.WebConsole.Answers;
-using LeaseAnswer = RaftKv.WebConsole.Answers.LeaseAnswer;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Endpoints;
 
@@ -27,83 +26,83 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
     private async Task SendAsync(HttpContext context)
     {
         IReadOnlyList<long> ids = await store.Leases.ListAsync(context.RequestAborted).ConfigureAwait(false);
-        ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
-        ILookup<long, InstanceAnswer> instances = await FindInstancesAsync(context.RequestAborted).ConfigureAwait(false);
-        List<LeaseAnswer> leases = [];
-        List<KeyValue> places = [];
+        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ILookup<long, InstanceDto> instances = await FindInstancesAsync(context.RequestAborted).ConfigureAwait(false);
+        List<LeaseDto> leases = [];
+        List<KeyValue> lockKeys = [];
         foreach (long id in ids.Take(LeasesMax))
         {
             if (await store.Leases.GetAsync(id, withKeys: true, context.RequestAborted).ConfigureAwait(false) is not { } lease)
                 continue;
-            ReadOnlyMemory<byte>[] shown = [.. lease.Keys.Where(key => !hidden.Contains(key))];
-            leases.Add(Describe(lease, shown, instances[id].FirstOrDefault()));
-            foreach (ReadOnlyMemory<byte> key in shown.Where(key => NameLength(key.Span, id) > 0))
+            ReadOnlyMemory<byte>[] visibleKeys = [.. lease.Keys.Where(key => !hidden.Contains(key))];
+            leases.Add(Describe(lease, visibleKeys, instances[id].FirstOrDefault()));
+            foreach (ReadOnlyMemory<byte> key in visibleKeys.Where(key => NameLength(key.Span, id) > 0))
             {
-                if (!await BelongsToWorkAsync(key[..NameLength(key.Span, id)], context.RequestAborted).ConfigureAwait(false)
-                    && await store.GetAsync(key, Local, context.RequestAborted).ConfigureAwait(false) is { } place)
-                    places.Add(place);
+                if (!await IsJobOrQueueKeyAsync(key[..NameLength(key.Span, id)], context.RequestAborted).ConfigureAwait(false)
+                    && await store.GetAsync(key, Local, context.RequestAborted).ConfigureAwait(false) is { } lockKey)
+                    lockKeys.Add(lockKey);
             }
         }
-        LeasesAnswer answer = new() { Count = ids.Count, Leases = leases, Lines = Lines(places, instances) };
-        await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.LeasesAnswer).ConfigureAwait(false);
+        LeasesResponse response = new() { Count = ids.Count, Leases = leases, Lines = BuildWaitQueues(lockKeys, instances) };
+        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.LeasesResponse).ConfigureAwait(false);
     }
 
     // A lock key identifies only a lease. To find its owner, ask each member which leases its process holds.
-    private async Task<ILookup<long, InstanceAnswer>> FindInstancesAsync(CancellationToken cancellationToken)
+    private async Task<ILookup<long, InstanceDto>> FindInstancesAsync(CancellationToken cancellationToken)
     {
         ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false, cancellationToken).ConfigureAwait(false));
         return facts.Answers.SelectMany(static member => member.Leases, static (member, lease) => (member, lease)).ToLookup(
-            static held => held.lease,
-            held => new InstanceAnswer(store.Diagnostics.LabelOf(new NodeId(held.member.Id)), held.member.Host, held.member.Process));
+            static pair => pair.lease,
+            pair => new InstanceDto(store.Diagnostics.LabelOf(new NodeId(pair.member.Id)), pair.member.Host, pair.member.Process));
     }
 
-    private static LeaseAnswer Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] shown, InstanceAnswer? instance) => new()
+    private static LeaseDto Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] visibleKeys, InstanceDto? instance) => new()
     {
         Instance = instance,
-        Id = LeaseAnswer.IdOf(lease.Id),
+        Id = LeaseDto.FormatId(lease.Id),
         Seconds = lease.TimeToLive.TotalSeconds,
         SecondsLeft = lease.Remaining.TotalSeconds,
         KeyCount = lease.Keys.Count,
-        Keys = [.. shown.Take(KeysMax).Select(static key => BytesAnswer.OfKey(key.Span))],
+        Keys = [.. visibleKeys.Take(KeysMax).Select(static key => DisplayBytes.OfKey(key.Span))],
     };
 
     // A job's replicas, and a queue's idle consumers of release 0.3, have keys like those of a lock. The pages for jobs and queues show them.
-    private async Task<bool> BelongsToWorkAsync(ReadOnlyMemory<byte> lockName, CancellationToken cancellationToken)
+    private async Task<bool> IsJobOrQueueKeyAsync(ReadOnlyMemory<byte> lockName, CancellationToken cancellationToken)
     {
-        const string Takers = "/takers";
+        const string ConsumersSuffix = "/takers";
         string name = Encoding.UTF8.GetString(lockName.Span);
-        return name.EndsWith(Takers, StringComparison.Ordinal)
-            ? await store.GetAsync(QueueKeys.NameRoot + name[..^Takers.Length], Local, cancellationToken).ConfigureAwait(false) is not null
+        return name.EndsWith(ConsumersSuffix, StringComparison.Ordinal)
+            ? await store.GetAsync(QueueKeys.NameRoot + name[..^ConsumersSuffix.Length], Local, cancellationToken).ConfigureAwait(false) is not null
             : name.StartsWith(JobKeys.Root, StringComparison.Ordinal);
     }
 
     // Returns the length of the name in a key of the form name/lease, or 0 for any other key.
     private static int NameLength(ReadOnlySpan<byte> key, long lease)
     {
-        byte[] end = Encoding.UTF8.GetBytes($"/{LeaseAnswer.IdOf(lease)}");
+        byte[] end = Encoding.UTF8.GetBytes($"/{LeaseDto.FormatId(lease)}");
         return key.EndsWith(end) ? key.Length - end.Length : 0;
     }
 
-    private static List<WaitQueueAnswer> Lines(List<KeyValue> places, ILookup<long, InstanceAnswer> instances) =>
+    private static List<WaitQueueDto> BuildWaitQueues(List<KeyValue> lockKeys, ILookup<long, InstanceDto> instances) =>
     [
-        .. places.GroupBy(static place => Convert.ToHexString(place.Key.Span[..NameLength(place.Key.Span, place.Lease)]))
-            .OrderBy(static line => line.Key, StringComparer.Ordinal)
-            .Select(line => new WaitQueueAnswer
+        .. lockKeys.GroupBy(static lockKey => Convert.ToHexString(lockKey.Key.Span[..NameLength(lockKey.Key.Span, lockKey.Lease)]))
+            .OrderBy(static waitQueue => waitQueue.Key, StringComparer.Ordinal)
+            .Select(waitQueue => new WaitQueueDto
             {
-                Name = BytesAnswer.OfKey(Convert.FromHexString(line.Key)),
-                Places = Places([.. line.OrderBy(static place => place.CreateRevision)], instances),
+                Name = DisplayBytes.OfKey(Convert.FromHexString(waitQueue.Key)),
+                Places = BuildContenders([.. waitQueue.OrderBy(static lockKey => lockKey.CreateRevision)], instances),
             }),
     ];
 
     // The first contender is a holder. If it holds a shared lock, the shared contenders that directly follow it are holders too.
-    private static List<ContenderAnswer> Places(List<KeyValue> line, ILookup<long, InstanceAnswer> instances)
+    private static List<ContenderDto> BuildContenders(List<KeyValue> waitQueue, ILookup<long, InstanceDto> instances)
     {
-        int sharing = line.TakeWhile(static place => place.Value.Span.SequenceEqual(Shared)).Count();
+        int sharedHolders = waitQueue.TakeWhile(static lockKey => lockKey.Value.Span.SequenceEqual(Shared)).Count();
         return
         [
-            .. line.Select((place, at) => new ContenderAnswer(
-                BytesAnswer.OfKey(place.Key.Span), BytesAnswer.OfValue(place.Value.Span, PreviewBytes), LeaseAnswer.IdOf(place.Lease),
-                place.CreateRevision, at < Math.Max(1, sharing), instances[place.Lease].FirstOrDefault())),
+            .. waitQueue.Select((lockKey, index) => new ContenderDto(
+                DisplayBytes.OfKey(lockKey.Key.Span), DisplayBytes.OfValue(lockKey.Value.Span, PreviewBytes), LeaseDto.FormatId(lockKey.Lease),
+                lockKey.CreateRevision, index < Math.Max(1, sharedHolders), instances[lockKey.Lease].FirstOrDefault())),
         ];
     }
 }

@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using RaftKv.Diagnostics;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 using RaftKv.WebConsole.Members;
 
 namespace RaftKv.WebConsole.Endpoints;
@@ -13,16 +13,16 @@ namespace RaftKv.WebConsole.Endpoints;
 internal sealed class ObjectEndpoints(KeyValueStore store, ConsoleGate gate)
 {
     private const string Root = "raftkv/objects/";
-    private const string Hidden = "The text is shown only to users who may read confidential keys.";
+    private const string RedactedText = "The text is shown only to users who may read confidential keys.";
 
     public static async Task<bool> MayReadAsync(ConsoleGate gate, HttpContext context) =>
-        !(await gate.HiddenFromAsync(context).ConfigureAwait(false)).Overlaps(KeyRange.Prefix(Root));
+        !(await gate.GetHiddenKeysAsync(context).ConfigureAwait(false)).Overlaps(KeyRange.Prefix(Root));
 
     /// <summary>The findings without the texts of objects' warnings and faults.</summary>
     public static IReadOnlyList<Finding> Redact(Examination examination) =>
     [
-        .. examination.Findings.Select(static finding => finding.Check == Checks.Object
-            ? finding with { Text = $"{finding.Text[..finding.Text.IndexOf(':', StringComparison.Ordinal)]}. {Hidden}" }
+        .. examination.Findings.Select(static finding => finding.Check == CheckNames.Object
+            ? finding with { Text = $"{finding.Text[..finding.Text.IndexOf(':', StringComparison.Ordinal)]}. {RedactedText}" }
             : finding),
     ];
 
@@ -37,20 +37,20 @@ internal sealed class ObjectEndpoints(KeyValueStore store, ConsoleGate gate)
         string json = await store.Diagnostics.CollectAsync(withHashes: false, context.RequestAborted).ConfigureAwait(false);
         ClusterFacts facts = ClusterFacts.Parse(json);
         bool mayRead = await MayReadAsync(gate, context).ConfigureAwait(false);
-        string? Shown(string? text) => mayRead || text is null ? text : Hidden;
-        ReplicaAnswer[] replicas =
+        string? Mask(string? text) => mayRead || text is null ? text : RedactedText;
+        ReplicaDto[] replicas =
         [
-            .. ObjectChecks.Replicas(facts).Select(one =>
-                new ReplicaAnswer(one.Member, one.Facts with { Warning = Shown(one.Facts.Warning), Fault = Shown(one.Facts.Fault) })),
+            .. ObjectChecks.Replicas(facts).Select(replica =>
+                new ReplicaDto(replica.Member, replica.Facts with { Warning = Mask(replica.Facts.Warning), Fault = Mask(replica.Facts.Fault) })),
         ];
-        ObjectsAnswer answer = new(replicas, ObjectChecks.Unlisted(facts), mayRead);
-        await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.ObjectsAnswer).ConfigureAwait(false);
+        ObjectsResponse response = new(replicas, ObjectChecks.CountUnlisted(facts), mayRead);
+        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.ObjectsResponse).ConfigureAwait(false);
     }
 
     private async Task SendStateAsync(HttpContext context)
     {
         string name = context.Request.Query["name"].ToString();
-        if ((await gate.HiddenFromAsync(context).ConfigureAwait(false)).Overlaps(KeyRange.Prefix($"{Root}{name}/")))
+        if ((await gate.GetHiddenKeysAsync(context).ConfigureAwait(false)).Overlaps(KeyRange.Prefix($"{Root}{name}/")))
             throw new BadHttpRequestException("The state is shown only to users who may read confidential keys.", StatusCodes.Status403Forbidden);
         using Stream state = await store.ReplicatedObjects.ReadStateAsync(name, context.RequestAborted).ConfigureAwait(false);
         context.Response.ContentType = "application/json; charset=utf-8";

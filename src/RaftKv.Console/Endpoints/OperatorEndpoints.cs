@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using RaftKv.Operations;
 using RaftKv.Raft;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Endpoints;
 
@@ -26,33 +26,33 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
         if (store.Status.Health?.Absent.Contains(member) == true)
             throw new BadHttpRequestException($"Member {name} is unreachable, so it cannot become the leader.", StatusCodes.Status409Conflict);
         await store.Operations.MoveLeaderAsync(member.Value, context.RequestAborted).ConfigureAwait(false);
-        await DoneAsync(context, $"Member {name} leads.").ConfigureAwait(false);
+        await SendSuccessAsync(context, $"Member {name} leads.").ConfigureAwait(false);
     }
 
     private async Task RemoveAsync(HttpContext context)
     {
-        OperatorParameters order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false);
-        NodeId member = MemberOf(order);
+        OperatorParameters parameters = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false);
+        NodeId member = MemberOf(parameters);
         string name = store.Diagnostics.LabelOf(member);
-        MembershipOrder removal = new() { Action = MembershipAction.Remove, Member = member.Value, Force = order.Force };
+        MembershipOrder removal = new() { Action = MembershipAction.Remove, Member = member.Value, Force = parameters.Force };
         try
         {
             await store.Operations.ChangeMembersAsync(removal, context.RequestAborted).ConfigureAwait(false);
         }
-        catch (RaftKvException refused) when (refused.Error == RaftKvError.UnhealthyCluster)
+        catch (RaftKvException error) when (error.Error == RaftKvError.UnhealthyCluster)
         {
-            ErrorAnswer answer = new() { Error = refused.Message, MayBeForced = true };
-            await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.ErrorAnswer, StatusCodes.Status409Conflict).ConfigureAwait(false);
+            ErrorResponse response = new() { Error = error.Message, MayBeForced = true };
+            await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.ErrorResponse, StatusCodes.Status409Conflict).ConfigureAwait(false);
             return;
         }
-        await DoneAsync(context, $"Member {name} was removed.").ConfigureAwait(false);
+        await SendSuccessAsync(context, $"Member {name} was removed.").ConfigureAwait(false);
     }
 
     private async Task CompactAsync(HttpContext context)
     {
-        OperatorParameters order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false);
-        await store.CompactAsync(order.Revision, context.RequestAborted).ConfigureAwait(false);
-        await DoneAsync(context, $"History is kept from revision {order.Revision} on.").ConfigureAwait(false);
+        OperatorParameters parameters = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false);
+        await store.CompactAsync(parameters.Revision, context.RequestAborted).ConfigureAwait(false);
+        await SendSuccessAsync(context, $"History is kept from revision {parameters.Revision} on.").ConfigureAwait(false);
     }
 
     private async Task BackUpAsync(HttpContext context)
@@ -78,14 +78,14 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
         }
     }
 
-    private NodeId MemberOf(OperatorParameters order)
+    private NodeId MemberOf(OperatorParameters parameters)
     {
-        NodeId member = new(order.Member);
+        NodeId member = new(parameters.Member);
         return store.Members.List().Any(known => known.NodeId == member)
             ? member
             : throw new BadHttpRequestException($"The cluster has no member {member}.");
     }
 
-    private static Task DoneAsync(HttpContext context, string text) =>
-        ConsoleGate.SendAsync(context, new DoneAnswer(text), ConsoleJson.Default.DoneAnswer);
+    private static Task SendSuccessAsync(HttpContext context, string text) =>
+        ConsoleGate.SendAsync(context, new SuccessResponse(text), ConsoleJson.Default.SuccessResponse);
 }

@@ -5,7 +5,7 @@ using RaftKv.Coordination;
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Work;
 using RaftKv.Operations;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Endpoints;
 
@@ -13,7 +13,7 @@ namespace RaftKv.WebConsole.Endpoints;
 internal sealed class QueueEndpoints(KeyValueStore store, WorkOperations work, ConsoleGate gate)
 {
     private const int QueuesMax = 100;
-    private const int LettersMax = 50;
+    private const int DeadLettersMax = 50;
     private const int PageItems = 20;
     private const int ValueBytesMax = 200;
 
@@ -26,14 +26,14 @@ internal sealed class QueueEndpoints(KeyValueStore store, WorkOperations work, C
         console.MapPost("api/queue/delete", gate.Write(context => ChangeAsync(context, store.Queues.DeleteDeadLetterAsync, "deleted")));
     }
 
-    private static ItemAnswer Describe(ListedItem item) => new(
-        item.Id, BytesAnswer.OfValue(item.Value.Span, ValueBytesMax) with { Length = item.ValueBytes }, item.Attempts, item.Reason, item.Replica,
+    private static QueueItemDto Describe(ListedItem item) => new(
+        item.Id, DisplayBytes.OfValue(item.Value.Span, ValueBytesMax) with { Length = item.ValueBytes }, item.Attempts, item.Reason, item.Replica,
         item.Since, item.DueTime, item.IsHung);
 
     private async Task ListAsync(HttpContext context)
     {
-        ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
-        QueueList list = await work.ListQueuesAsync(QueuesMax, name => WorkAccess.IsListed(Checks.Queue, name, hidden), context.RequestAborted)
+        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        QueueList list = await work.ListQueuesAsync(QueuesMax, name => WorkAccess.IsListed(CheckNames.Queue, name, hidden), context.RequestAborted)
             .ConfigureAwait(false);
         await ConsoleGate.SendAsync(context, list, WorkJson.Default.QueueList).ConfigureAwait(false);
     }
@@ -41,11 +41,11 @@ internal sealed class QueueEndpoints(KeyValueStore store, WorkOperations work, C
     private async Task ShowAsync(HttpContext context)
     {
         string name = await RequireAccessAsync(context, context.Request.Query["name"]).ConfigureAwait(false);
-        OperatorRequest request = new(WorkOperations.QueueItems) { Name = name, State = "dead", Limit = LettersMax };
+        OperatorRequest request = new(WorkOperations.QueueItems) { Name = name, State = "dead", Limit = DeadLettersMax };
         ItemList dead = await work.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
         QueueSummary queue = await QueueSummary.ReadAsync(store, name, context.RequestAborted).ConfigureAwait(false);
-        QueueAnswer answer = new(queue) { Letters = [.. dead.Items.Select(Describe)] };
-        await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.QueueAnswer).ConfigureAwait(false);
+        QueueResponse response = new(queue) { Letters = [.. dead.Items.Select(Describe)] };
+        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.QueueResponse).ConfigureAwait(false);
     }
 
     private async Task ListItemsAsync(HttpContext context)
@@ -54,18 +54,19 @@ internal sealed class QueueEndpoints(KeyValueStore store, WorkOperations work, C
         string name = await RequireAccessAsync(context, query["name"]).ConfigureAwait(false);
         OperatorRequest request = new(WorkOperations.QueueItems) { Name = name, State = query["state"], After = query["after"], Limit = PageItems };
         ItemList page = await work.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
-        ItemsAnswer answer = new([.. page.Items.Select(Describe)], page.Next);
-        await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.ItemsAnswer).ConfigureAwait(false);
+        QueueItemsResponse response = new([.. page.Items.Select(Describe)], page.Next);
+        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.QueueItemsResponse).ConfigureAwait(false);
     }
 
-    private async Task ChangeAsync(HttpContext context, Func<string, string, CancellationToken, ValueTask<bool>> change, string done)
+    private async Task ChangeAsync(HttpContext context, Func<string, string, CancellationToken, ValueTask<bool>> change, string verb)
     {
-        DeadLetterParameters order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.DeadLetterParameters).ConfigureAwait(false);
-        string name = await RequireAccessAsync(context, order.Queue).ConfigureAwait(false);
-        if (!await change(name, order.Id ?? "", context.RequestAborted).ConfigureAwait(false))
+        DeadLetterParameters parameters = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.DeadLetterParameters).ConfigureAwait(false);
+        string name = await RequireAccessAsync(context, parameters.Queue).ConfigureAwait(false);
+        if (!await change(name, parameters.Id ?? "", context.RequestAborted).ConfigureAwait(false))
             throw new BadHttpRequestException($"The queue '{name}' has no such dead letter. Reload the list.", StatusCodes.Status404NotFound);
-        await ConsoleGate.SendAsync(context, new DoneAnswer($"The dead letter was {done}."), ConsoleJson.Default.DoneAnswer).ConfigureAwait(false);
+        await ConsoleGate.SendAsync(
+            context, new SuccessResponse($"The dead letter was {verb}."), ConsoleJson.Default.SuccessResponse).ConfigureAwait(false);
     }
 
-    private Task<string> RequireAccessAsync(HttpContext context, string? name) => WorkAccess.RequireAsync(gate, context, Checks.Queue, name);
+    private Task<string> RequireAccessAsync(HttpContext context, string? name) => WorkAccess.RequireAsync(gate, context, CheckNames.Queue, name);
 }

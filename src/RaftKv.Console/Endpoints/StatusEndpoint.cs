@@ -5,13 +5,13 @@ using RaftKv.Diagnostics;
 using RaftKv.Node;
 using RaftKv.Operations;
 using RaftKv.Raft;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 using RaftKv.WebConsole.Members;
 
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>The cluster overview. It comes from this member's state and the other members' reports, so it works without a leader.</summary>
-internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor, ClusterExaminer examiner, ConsoleGate gate)
+internal sealed class StatusEndpoint(KeyValueStore store, ConsoleMonitor monitor, ClusterExaminer examiner, ConsoleGate gate)
 {
     public void Map(RouteGroupBuilder console) => console.MapGet("api/status", gate.Read(SendAsync));
 
@@ -21,18 +21,19 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
         bool mayWrite = await gate.MayWriteAsync(context).ConfigureAwait(false);
         if (!await ObjectEndpoints.MayReadAsync(gate, context).ConfigureAwait(false))
             examination = examination with { Findings = ObjectEndpoints.Redact(examination) };
-        ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
+        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
         examination = examination with
         {
-            Findings = [.. examination.Findings.Where(found => found.Subject is null || WorkAccess.IsListed(found.Check, found.Subject, hidden))],
+            Findings =
+                [.. examination.Findings.Where(finding => finding.Subject is null || WorkAccess.IsListed(finding.Check, finding.Subject, hidden))],
         };
-        await ConsoleGate.SendAsync(context, Describe(examination, mayWrite), ConsoleJson.Default.StatusAnswer).ConfigureAwait(false);
+        await ConsoleGate.SendAsync(context, Describe(examination, mayWrite), ConsoleJson.Default.ClusterStatusResponse).ConfigureAwait(false);
     }
 
-    private StatusAnswer Describe(Examination examination, bool mayWrite)
+    private ClusterStatusResponse Describe(Examination examination, bool mayWrite)
     {
         KeyValueStoreStatus status = store.Status;
-        return new StatusAnswer
+        return new ClusterStatusResponse
         {
             Cluster = store.Diagnostics.ClusterId,
             Member = status.NodeId.Value,
@@ -54,32 +55,32 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
         };
     }
 
-    private MemberAnswer Describe(MemberEntry entry, KeyValueStoreStatus status, ClusterFacts facts)
+    private MemberDto Describe(MemberEntry entry, KeyValueStoreStatus status, ClusterFacts facts)
     {
         NodeId id = new(entry.Member);
         ListedMember member = ListedMember.Of(entry, store.Diagnostics.LabelOf(id));
         bool isSelf = id == status.NodeId;
-        MemberFacts? own = facts.AnswerOf(member.Id);
-        bool isActive = isSelf || (!status.Health?.Absent.Contains(id) ?? own is not null);
+        MemberFacts? memberFacts = facts.FactsOf(member.Id);
+        bool isActive = isSelf || (!status.Health?.Absent.Contains(id) ?? memberFacts is not null);
         string role = member.RoleText(id == status.Leader ? Role.Leader : isSelf ? status.Role : Role.Follower);
-        return new MemberAnswer
+        return new MemberDto
         {
             Id = member.Id,
             Name = member.Name,
             IsSelf = isSelf,
             MayLead = isActive && member.Kind == MemberKind.Voter && status.Leader is { } leader && leader != id,
-            Host = own?.Host,
-            Zone = own?.Zone,
+            Host = memberFacts?.Host,
+            Zone = memberFacts?.Zone,
             Role = char.ToUpperInvariant(role[0]) + role[1..],
             Address = member.Address,
             IsActive = isActive,
             Lag = entry.Lag ?? facts.FindLeader()?.Peers.FirstOrDefault(peer => peer.Id == member.Id)?.Lag,
-            StoreBytes = isSelf ? status.StoreBytes : own?.StoreBytes,
-            StoreBytesUsed = isSelf ? status.StoreBytesUsed : own?.StoreBytesUsed,
-            DirectoryBytes = own?.DirectoryBytes,
-            FreeBytes = own?.FreeBytes,
-            FlushMilliseconds = own is { Flushes: > 0 } ? own.FlushMilliseconds : null,
-            MemoryBytes = own?.MemoryBytes,
+            StoreBytes = isSelf ? status.StoreBytes : memberFacts?.StoreBytes,
+            StoreBytesUsed = isSelf ? status.StoreBytesUsed : memberFacts?.StoreBytesUsed,
+            DirectoryBytes = memberFacts?.DirectoryBytes,
+            FreeBytes = memberFacts?.FreeBytes,
+            FlushMilliseconds = memberFacts is { Flushes: > 0 } ? memberFacts.FlushMilliseconds : null,
+            MemoryBytes = memberFacts?.MemoryBytes,
         };
     }
 }

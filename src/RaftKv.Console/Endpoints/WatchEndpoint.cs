@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using RaftKv.Watch;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Endpoints;
 
@@ -32,17 +32,18 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeP
         // End the stream at shutdown, so that an open page does not delay it.
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         using CancellationTokenSource endOrExpiry = CancellationTokenSource.CreateLinkedTokenSource(end.Token, expiry.Token);
-        bool resumes = long.TryParse(context.Request.Headers["Last-Event-ID"], NumberStyles.None, CultureInfo.InvariantCulture, out long sent);
-        bool isRecorded = resumes && _resumptions.TryTake(context, sent);
-        if (!resumes || sent < store.Status.CompactedRevision || sent is 0 or long.MaxValue)
-            sent = store.Status.Revision;
-        KeyRange range = KeyRange.Prefix(KeyEndpoints.BytesOf(context.Request, "prefix"));
-        ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
+        bool resumes = long.TryParse(
+            context.Request.Headers["Last-Event-ID"], NumberStyles.None, CultureInfo.InvariantCulture, out long sentRevision);
+        bool isRecorded = resumes && _resumptions.TryTake(context, sentRevision);
+        if (!resumes || sentRevision < store.Status.CompactedRevision || sentRevision is 0 or long.MaxValue)
+            sentRevision = store.Status.Revision;
+        KeyRange range = KeyRange.Prefix(KeyEndpoints.ReadQueryBytes(context.Request, "prefix"));
+        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
         // The revision is 0 until the store has opened.
-        WatchOptions options = new() { FromRevision = sent == 0 ? 0 : sent + 1, BatchBytesMax = BatchBytes };
+        WatchOptions options = new() { FromRevision = sentRevision == 0 ? 0 : sentRevision + 1, BatchBytesMax = BatchBytes };
         IAsyncEnumerable<WatchBatch> changes = store.WatchAsync(range, options, endOrExpiry.Token);
         if (!isRecorded)
-            gate.RecordOpening(context);
+            gate.AuditStreamStart(context);
         context.Response.ContentType = "text/event-stream";
         try
         {
@@ -53,30 +54,30 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeP
             await foreach (WatchBatch batch in changes.ConfigureAwait(false))
             {
                 expiry.Token.ThrowIfCancellationRequested();
-                sent = batch.Events is [.., var last] ? last.Revision : sent;
-                ChangesAnswer answer = new() { Items = [.. batch.Events.Where(change => !hidden.Contains(change.Key)).Select(Describe)] };
-                if (answer.Items.Count == 0)
+                sentRevision = batch.Events is [.., var last] ? last.Revision : sentRevision;
+                ChangesResponse response = new() { Items = [.. batch.Events.Where(change => !hidden.Contains(change.Key)).Select(Describe)] };
+                if (response.Items.Count == 0)
                     continue;
                 await context.Response.Body.WriteAsync(EventStart, end.Token).ConfigureAwait(false);
-                await JsonSerializer.SerializeAsync(context.Response.Body, answer, ConsoleJson.Default.ChangesAnswer, end.Token)
+                await JsonSerializer.SerializeAsync(context.Response.Body, response, ConsoleJson.Default.ChangesResponse, end.Token)
                     .ConfigureAwait(false);
                 await context.Response.Body.WriteAsync(EventEnd, end.Token).ConfigureAwait(false);
                 await context.Response.Body.FlushAsync(end.Token).ConfigureAwait(false);
             }
         }
-        catch (Exception over) when (over is OperationCanceledException or ObjectDisposedException && end.IsCancellationRequested)
+        catch (Exception error) when (error is OperationCanceledException or ObjectDisposedException && end.IsCancellationRequested)
         {
             // The page was closed, or the application is stopping.
         }
         catch (OperationCanceledException) when (expiry.IsCancellationRequested)
         {
-            _resumptions.Expect(context, sent);
-            await context.Response.WriteAsync(FormattableString.Invariant($"retry: 250\nid: {sent}\n\n"), end.Token).ConfigureAwait(false);
+            _resumptions.Expect(context, sentRevision);
+            await context.Response.WriteAsync(FormattableString.Invariant($"retry: 250\nid: {sentRevision}\n\n"), end.Token).ConfigureAwait(false);
         }
     }
 
-    private static ChangeAnswer Describe(WatchEvent change) => new(
-        BytesAnswer.OfKey(change.Key.Span),
-        change.Current is { } pair ? BytesAnswer.OfValue(pair.Value.Span, PreviewBytes) : null,
+    private static KeyChangeDto Describe(WatchEvent change) => new(
+        DisplayBytes.OfKey(change.Key.Span),
+        change.Current is { } pair ? DisplayBytes.OfValue(pair.Value.Span, PreviewBytes) : null,
         change.Revision);
 }

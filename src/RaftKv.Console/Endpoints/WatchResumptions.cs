@@ -16,7 +16,7 @@ internal sealed class WatchResumptions(TimeProvider time)
     {
         lock (_lock)
         {
-            _expected.RemoveAll(one => IsLate(one.EndedAt));
+            _expected.RemoveAll(entry => IsExpired(entry.EndedAt));
             _expected.Add((PositionOf(context, revision), time.GetTimestamp()));
         }
     }
@@ -27,17 +27,17 @@ internal sealed class WatchResumptions(TimeProvider time)
         Position watch = PositionOf(context, revision);
         lock (_lock)
         {
-            int at = _expected.FindIndex(one => one.Watch == watch && !IsLate(one.EndedAt));
-            if (at >= 0)
-                _expected.RemoveAt(at);
-            return at >= 0;
+            int index = _expected.FindIndex(entry => entry.Watch == watch && !IsExpired(entry.EndedAt));
+            if (index >= 0)
+                _expected.RemoveAt(index);
+            return index >= 0;
         }
     }
 
     private static Position PositionOf(HttpContext context, long revision) =>
         new(HttpAudit.UserOf(context), context.Connection.RemoteIpAddress?.ToString(), context.Request.QueryString.Value, revision);
 
-    private bool IsLate(long endedAt) => time.GetElapsedTime(endedAt) > Grace;
+    private bool IsExpired(long endedAt) => time.GetElapsedTime(endedAt) > Grace;
 
     private sealed record Position(string? User, string? Address, string? Query, long Revision);
 }

@@ -5,23 +5,23 @@ using RaftKv.Hosting.Jobs;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Hides jobs and queues that have confidential keys. A kind is <see cref="Checks.Job"/> or <see cref="Checks.Queue"/>.</summary>
+/// <summary>Hides jobs and queues that have confidential keys. A kind is <see cref="CheckNames.Job"/> or <see cref="CheckNames.Queue"/>.</summary>
 internal static class WorkAccess
 {
     /// <summary>Whether lists and findings may name a job or queue.</summary>
     public static bool IsListed(string kind, string name, ConfidentialKeys hidden) =>
-        !IsHidden(kind, name, hidden) && (kind == Checks.Job || !hidden.Contains(KeyRange.Bytes(QueueKeys.NameRoot + name)));
+        !IsHidden(kind, name, hidden) && (kind == CheckNames.Job || !hidden.Contains(KeyRange.Bytes(QueueKeys.NameRoot + name)));
 
     /// <summary>Refuses a request about a job or queue that is hidden from its user. Returns the name.</summary>
     public static async Task<string> RequireAsync(ConsoleGate gate, HttpContext context, string kind, string? name)
     {
         if (string.IsNullOrEmpty(name))
             throw new BadHttpRequestException($"The request has no {kind} name.");
-        return IsHidden(kind, name, await gate.HiddenFromAsync(context).ConfigureAwait(false))
+        return IsHidden(kind, name, await gate.GetHiddenKeysAsync(context).ConfigureAwait(false))
             ? throw new BadHttpRequestException($"The {kind} '{name}' has confidential keys.", StatusCodes.Status403Forbidden)
             : name;
     }
 
     private static bool IsHidden(string kind, string name, ConfidentialKeys hidden) =>
-        hidden.Overlaps(KeyRange.Prefix($"{(kind == Checks.Job ? JobKeys.Root : "")}{name}/"));
+        hidden.Overlaps(KeyRange.Prefix($"{(kind == CheckNames.Job ? JobKeys.Root : "")}{name}/"));
 }

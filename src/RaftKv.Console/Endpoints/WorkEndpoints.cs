@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Routing;
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Work;
 using RaftKv.Operations;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Endpoints;
 
@@ -19,10 +19,10 @@ internal sealed class WorkEndpoints(WorkOperations work, ConsoleGate gate)
 
     private async Task ChangeAsync(HttpContext context, string operation)
     {
-        WorkParameters given = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.WorkParameters).ConfigureAwait(false);
-        string kind = operation.StartsWith(Checks.Job, StringComparison.Ordinal) ? Checks.Job : Checks.Queue;
-        string name = await WorkAccess.RequireAsync(gate, context, kind, given.Name).ConfigureAwait(false);
-        OperatorRequest request = new(operation) { Name = name, Id = given.Id, FencingToken = given.FencingToken };
+        WorkParameters parameters = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.WorkParameters).ConfigureAwait(false);
+        string kind = operation.StartsWith(CheckNames.Job, StringComparison.Ordinal) ? CheckNames.Job : CheckNames.Queue;
+        string name = await WorkAccess.RequireAsync(gate, context, kind, parameters.Name).ConfigureAwait(false);
+        OperatorRequest request = new(operation) { Name = name, Id = parameters.Id, FencingToken = parameters.FencingToken };
         WorkChange change = await work.ChangeAsync(request, context.RequestAborted).ConfigureAwait(false);
         await ConsoleGate.SendAsync(context, change, WorkJson.Default.WorkChange).ConfigureAwait(false);
     }

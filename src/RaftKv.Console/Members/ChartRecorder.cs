@@ -1,5 +1,5 @@
 using System.Diagnostics.Metrics;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Members;
 
@@ -16,7 +16,7 @@ internal sealed class ChartRecorder : IDisposable
     private readonly DurationHistogram _writes = new();
     private readonly DurationHistogram _flushes = new();
     private readonly Lock _lock = new();
-    private readonly Queue<SampleAnswer> _samples = new();
+    private readonly Queue<ChartSampleDto> _samples = new();
     private (long At, long Revision)? _last;
 
     // Selects this member's measurements, because a process may run several members. With discovery, the ID is known only once the store is open.
@@ -36,7 +36,7 @@ internal sealed class ChartRecorder : IDisposable
     }
 
     /// <summary>Returns the samples, oldest first.</summary>
-    public IReadOnlyList<SampleAnswer> List()
+    public IReadOnlyList<ChartSampleDto> List()
     {
         lock (_lock)
             return [.. _samples];
@@ -50,12 +50,12 @@ internal sealed class ChartRecorder : IDisposable
         // Wait until the member is ready, because catching up after startup would inflate the write rate.
         if (status.Fault is not null || (_last is null && !status.IsReady))
             return;
-        if (_last is var (at, revision))
+        if (_last is var (sampledAt, revision))
         {
-            TimeSpan elapsed = _time.GetElapsedTime(at);
+            TimeSpan elapsed = _time.GetElapsedTime(sampledAt);
             if (elapsed < Interval)
                 return;
-            Add(new SampleAnswer(
+            Add(new ChartSampleDto(
                 _time.GetUtcNow().ToUnixTimeMilliseconds(), Math.Round(Math.Max(0, status.Revision - revision) / elapsed.TotalSeconds, 1),
                 _writes.TakeQuantile(0.99), _flushes.TakeQuantile(0.99), status.StoreBytesUsed));
         }
@@ -64,7 +64,7 @@ internal sealed class ChartRecorder : IDisposable
 
     public void Dispose() => _listener.Dispose();
 
-    private void Add(SampleAnswer sample)
+    private void Add(ChartSampleDto sample)
     {
         lock (_lock)
         {

@@ -1,7 +1,7 @@
 using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Raft;
-using RaftKv.WebConsole.Answers;
+using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Members;
 
@@ -11,14 +11,14 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
     private const int EventsMax = 50;
 
     private readonly Lock _lock = new();
-    private readonly LinkedList<EventAnswer> _events = new();
+    private readonly LinkedList<ClusterEventDto> _events = new();
     private NodeId? _leader;
     private HashSet<NodeId> _members = [];
     private HashSet<NodeId> _absent = [];
     private HashSet<string> _alarms = [];
 
     /// <summary>Returns the events, newest first.</summary>
-    public IReadOnlyList<EventAnswer> List()
+    public IReadOnlyList<ClusterEventDto> List()
     {
         lock (_lock)
             return [.. _events];
@@ -28,35 +28,35 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
     public async Task FollowLeaderAsync(CancellationToken stopping)
     {
         await foreach (LeaderChange change in store.WatchLeaderAsync(stopping).ConfigureAwait(false))
-            Note(change);
+            RecordLeaderChange(change);
     }
 
     /// <summary>Records the changes to members, reachability and alarms since the last call.</summary>
-    public void Compare()
+    public void RecordChanges()
     {
         HashSet<NodeId> members = [.. store.Members.List().Select(static member => member.NodeId)];
         if (_members.Count > 0)
         {
-            foreach (NodeId come in members.Except(_members))
-                Add($"Member {Name(come)} joined the cluster.");
-            foreach (NodeId gone in _members.Except(members))
-                Add($"Member {Name(gone)} was removed.");
+            foreach (NodeId joined in members.Except(_members))
+                Add($"Member {Name(joined)} joined the cluster.");
+            foreach (NodeId removed in _members.Except(members))
+                Add($"Member {Name(removed)} was removed.");
         }
         _members = members;
         // Only a leader reports which members are unreachable.
         if (store.Status.Health is { } health)
         {
-            foreach (NodeId silent in health.Absent.Except(_absent))
-                Add($"Member {Name(silent)} is unreachable.", isTrouble: true);
-            foreach (NodeId back in _absent.Except(health.Absent).Intersect(members))
-                Add($"Member {Name(back)} is reachable again.");
+            foreach (NodeId unreachable in health.Absent.Except(_absent))
+                Add($"Member {Name(unreachable)} is unreachable.", isProblem: true);
+            foreach (NodeId recovered in _absent.Except(health.Absent).Intersect(members))
+                Add($"Member {Name(recovered)} is reachable again.");
             _absent = [.. health.Absent];
         }
         HashSet<string> alarms = [.. store.Alarms.Current.Select(Describe)];
         foreach (string raised in alarms.Except(_alarms))
-            Add($"Alarm: {raised}", isTrouble: true);
-        foreach (string ended in _alarms.Except(alarms))
-            Add($"Alarm cleared: {ended}");
+            Add($"Alarm: {raised}", isProblem: true);
+        foreach (string cleared in _alarms.Except(alarms))
+            Add($"Alarm cleared: {cleared}");
         _alarms = alarms;
     }
 
@@ -68,28 +68,28 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
         _ => $"{alarm.Kind} (member {Name(alarm.Member)})",
     };
 
-    private void Note(LeaderChange change)
+    private void RecordLeaderChange(LeaderChange change)
     {
-        string who = change.Leader is { } leader ? $"Member {Name(leader)} leads in term {change.Term}" : "No leader is known";
-        string before = _leader is { } last ? $"member {Name(last)}" : "the leader";
-        string? why = change.Reason switch
+        string leaderText = change.Leader is { } leader ? $"Member {Name(leader)} leads in term {change.Term}" : "No leader is known";
+        string previousLeader = _leader is { } last ? $"member {Name(last)}" : "the leader";
+        string? reason = change.Reason switch
         {
-            LeaderChangeReason.LeaderSilent => $"{before} stopped sending heartbeats",
+            LeaderChangeReason.LeaderSilent => $"{previousLeader} stopped sending heartbeats",
             LeaderChangeReason.QuorumLost => "the quorum was lost",
-            LeaderChangeReason.DiskStuck => $"the disk of {before} stalled",
-            LeaderChangeReason.HandedOver => $"{before} transferred leadership, or other members lost contact with it",
+            LeaderChangeReason.DiskStuck => $"the disk of {previousLeader} stalled",
+            LeaderChangeReason.HandedOver => $"{previousLeader} transferred leadership, or other members lost contact with it",
             LeaderChangeReason.MemberStopped => "this member has stopped",
             _ => null,
         };
         _leader = change.Leader ?? _leader;
-        Add(why is null ? $"{who}." : $"{who}: {why}.", isTrouble: change.Leader is null && why is not null);
+        Add(reason is null ? $"{leaderText}." : $"{leaderText}: {reason}.", isProblem: change.Leader is null && reason is not null);
     }
 
-    private void Add(string text, bool isTrouble = false)
+    private void Add(string text, bool isProblem = false)
     {
         lock (_lock)
         {
-            _events.AddFirst(new EventAnswer(time.GetUtcNow(), text, isTrouble));
+            _events.AddFirst(new ClusterEventDto(time.GetUtcNow(), text, isProblem));
             if (_events.Count > EventsMax)
                 _events.RemoveLast();
         }

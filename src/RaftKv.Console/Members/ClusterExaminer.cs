@@ -36,11 +36,11 @@ internal sealed class ClusterExaminer(KeyValueStore store, WorkExaminer work, Ti
             earlier = _recent.FindLast(examination => time.GetElapsedTime(examination.EndedAt) >= Diagnosis.LagInterval)?.Facts;
         ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false).ConfigureAwait(false));
         // Without a leader all work waits, which the finding about the quorum explains.
-        IReadOnlyList<Finding> stuck = store.Status is { Leader: not null, Fault: null } ? await work.GetAsync().ConfigureAwait(false) : [];
-        Examination made = new(facts, [.. Diagnosis.Of(facts, earlier), .. stuck], time.GetTimestamp());
+        IReadOnlyList<Finding> workFindings = store.Status is { Leader: not null, Fault: null } ? await work.GetAsync().ConfigureAwait(false) : [];
+        Examination result = new(facts, [.. Diagnosis.Evaluate(facts, earlier), .. workFindings], time.GetTimestamp());
         lock (_lock)
-            _recent.Add(made);
-        return made;
+            _recent.Add(result);
+        return result;
     }
 }
 

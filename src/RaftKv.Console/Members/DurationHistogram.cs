@@ -12,14 +12,14 @@ internal sealed class DurationHistogram
         Interlocked.Increment(ref _counts[(int)Math.Min(StepsPerDoubling * Math.Log2(Math.Max(1, seconds * 1e6)), _counts.Length - 1)]);
 
     /// <summary>Returns a quantile in milliseconds, or null if there are no values, and resets the histogram.</summary>
-    public double? TakeQuantile(double share)
+    public double? TakeQuantile(double quantile)
     {
         int[] counts = [.. Enumerable.Range(0, _counts.Length).Select(step => Interlocked.Exchange(ref _counts[step], 0))];
-        long left = (long)Math.Ceiling(counts.Sum(static count => (long)count) * share);
-        for (int step = 0; step < counts.Length && left > 0; step++)
+        long remaining = (long)Math.Ceiling(counts.Sum(static count => (long)count) * quantile);
+        for (int step = 0; step < counts.Length && remaining > 0; step++)
         {
-            left -= counts[step];
-            if (left <= 0)
+            remaining -= counts[step];
+            if (remaining <= 0)
                 return Math.Round(Math.Pow(2, (step + 0.5) / StepsPerDoubling) / 1000, 3);
         }
         return null;

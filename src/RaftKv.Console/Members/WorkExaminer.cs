@@ -35,7 +35,7 @@ internal sealed class WorkExaminer(WorkOperations work, TimeProvider time)
         {
             // The message is left to the pages, which check whether the user may see the keys that it names.
             string text = $"Jobs and queues could not be examined ({failure.GetType().Name}).";
-            _latest = [new Finding(Checks.Queue, IsCritical: false, [], text, "If this persists, open the pages Jobs and Queues for the error.")];
+            _latest = [new Finding(CheckNames.Queue, IsCritical: false, [], text, "If this persists, open the pages Jobs and Queues for the error.")];
         }
         _endedAt = time.GetTimestamp();
     }

@@ -14,13 +14,13 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Records calls in the audit trail. It lists the calls that are exempt, so that a new call is audited by default.</summary>
-internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFactory loggers)
+internal sealed class CallAudit(KeyValueStore store, AccessChecker access, ILoggerFactory loggers)
 {
-    private const string Keys = "/etcdserverpb.KV/";
+    private const string KvServicePrefix = "/etcdserverpb.KV/";
 
     // The services for applications' data, and gRPC's own.
     private static readonly string[] DataServices =
-        [Keys, "/etcdserverpb.Lease/", "/etcdserverpb.Watch/", "/raftkvpb.Writes/", "/v3lockpb.", "/v3electionpb.", "/grpc."];
+        [KvServicePrefix, "/etcdserverpb.Lease/", "/etcdserverpb.Watch/", "/raftkvpb.Writes/", "/v3lockpb.", "/v3electionpb.", "/grpc."];
 
     private readonly AuditTrail _trail = store.CreateAuditTrail(loggers);
 
@@ -39,18 +39,18 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
     }
 
     /// <summary>Records a call that has succeeded, unless it is exempt.</summary>
-    public void Succeed(AuditEntry? entry, object? response = null)
+    public void RecordSuccess(AuditEntry? entry, object? response = null)
     {
         if (entry is not null)
             _trail.Record(entry, AuditResult.Succeeded, response is TxnResponse { Succeeded: false } ? "the failure branch ran" : "");
     }
 
     /// <summary>Records a call that has failed, perhaps before <see cref="Begin"/>. A denial is recorded for exempt calls too.</summary>
-    public void Fail(AuditEntry? entry, ServerCallContext context, object? request, Status status)
+    public void RecordFailure(AuditEntry? entry, ServerCallContext context, object? request, Status status)
     {
         if (entry is null or { IsKeyWrite: true } && ResultOf(status) == AuditResult.Denied && !IsOperatorAction(context, request))
         {
-            Deny(context, request, status, entry?.User);
+            RecordDenial(context, request, status, entry?.User);
             return;
         }
         entry ??= Begin(context, request);
@@ -64,7 +64,7 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
     /// <param name="request">The denied request, or null if it is unknown.</param>
     /// <param name="status">The error.</param>
     /// <param name="user">The user who was admitted earlier, or null to identify the caller now.</param>
-    public void Deny(ServerCallContext context, object? request, Status status, string? user)
+    public void RecordDenial(ServerCallContext context, object? request, Status status, string? user)
     {
         bool isStale = user is null && (status.Detail == EtcdStatus.AuthRevisionOld.Detail
             || (status.Detail == EtcdStatus.InvalidToken.Detail && access.HasExpiredToken(context)));
@@ -77,7 +77,7 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
     private static bool IsOperatorAction(ServerCallContext context, object? request)
     {
         string method = context.Method;
-        if (method.StartsWith(Keys, StringComparison.Ordinal))
+        if (method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
             return request is CompactionRequest || context.Header(AuditEntry.ToolHeader) is not null;
         foreach (string service in DataServices)
         {
@@ -91,7 +91,7 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
     private static AuditResult ResultOf(Status status) => status.StatusCode switch
     {
         StatusCode.PermissionDenied or StatusCode.Unauthenticated => AuditResult.Denied,
-        _ when new[] { EtcdStatus.UserEmpty, EtcdStatus.AuthFailed, EtcdStatus.AuthRevisionOld, EtcdStatus.PasswordForNone }
+        _ when new[] { EtcdStatus.UserEmpty, EtcdStatus.AuthFailed, EtcdStatus.AuthRevisionOld, EtcdStatus.NoPasswordUser }
             .Any(denial => denial.Detail == status.Detail) => AuditResult.Denied,
         StatusCode.Unknown or StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => AuditResult.Unknown,
         _ => AuditResult.Failed,

@@ -24,13 +24,13 @@ internal sealed class CallGate(
     MemberPublication publication, CallAudit audit, ILogger<CallGate> logger)
 {
     /// <summary>The path prefix of the KV service.</summary>
-    public const string Keys = "/etcdserverpb.KV/";
+    public const string KvServicePrefix = "/etcdserverpb.KV/";
 
     // Timers use a coarser clock, so they can cancel a call just before its deadline.
     private static readonly TimeSpan TimerSlack = TimeSpan.FromMilliseconds(20);
 
     // The methods that etcd serves as reads. Without a leader they report a timeout, whereas a write reports that it never started.
-    private static readonly string[] Reads = ["/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.Cluster/MemberList"];
+    private static readonly string[] ReadMethods = ["/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.Cluster/MemberList"];
 
     private readonly LogThrottle _slowCalls = new(time);
     private readonly LogThrottle _slowRequests = new(time);
@@ -42,37 +42,37 @@ internal sealed class CallGate(
         where TRequest : class
     {
         // This is the hot path, so it duplicates StreamAsync instead of calling it.
-        RequestAdmission.Received(context);
-        using CallRecorder measure = metrics.Calls.Begin(context);
+        RequestAdmission.MarkReceived(context);
+        using CallRecorder recorder = metrics.Calls.Begin(context);
         AuditEntry? entry = null;
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
-            measure.Received(request);
+            recorder.Received(request);
             long start = time.GetTimestamp();
-            bool needsBarrier = ReadBarrierPolicy.IsNeeded(request, rules.AreOn);
+            bool needsBarrier = ReadBarrierPolicy.IsNeeded(request, rules.IsAuthEnabled);
             if (needsBarrier)
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
             entry = audit.Begin(context, request);
             await rules.CheckAsync(context, request).ConfigureAwait(false);
             // This modifies the request, so it follows the check. A denial is then audited as the client sent it.
             if (needsBarrier)
-                ReadBarrierPolicy.Reached(context, request);
+                ReadBarrierPolicy.MarkPassed(context, request);
             // A client's writes never count as releases. Those extend the reserve, so any client could then exceed the quota without limit.
             using ReserveScope? reserve = UsesReserve(context, request) ? new(ReserveUse.Step) : null;
             if (reserve is null)
-                RequireRoom(request);
-            TResponse answer = await call(request, context).ConfigureAwait(false);
-            TellSlow(context, time.GetElapsedTime(start));
-            measure.Sent(answer);
-            measure.Code = StatusCode.OK;
-            audit.Succeed(entry, answer);
-            return answer;
+                CheckQuota(request);
+            TResponse response = await call(request, context).ConfigureAwait(false);
+            LogIfSlow(context, time.GetElapsedTime(start));
+            recorder.Sent(response);
+            recorder.Code = StatusCode.OK;
+            audit.RecordSuccess(entry, response);
+            return response;
         }
         catch (Exception e)
         {
-            RpcException failure = await FailAsync(e, context, measure).ConfigureAwait(false);
-            audit.Fail(entry, context, request, failure.Status);
+            RpcException failure = await FailAsync(e, context, recorder).ConfigureAwait(false);
+            audit.RecordFailure(entry, context, request, failure.Status);
             throw failure;
         }
     }
@@ -83,18 +83,18 @@ internal sealed class CallGate(
         ServerCallContext context, TRequest request, IServerStreamWriter<TResponse> responses,
         Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call)
         where TRequest : class =>
-        StreamAsync(context, request, async measure =>
+        StreamAsync(context, request, async recorder =>
         {
-            measure.Received(request);
-            object served = request;
+            recorder.Received(request);
+            object effectiveRequest = request;
             if (request is Wire.RangeRequest { Serializable: false } range)
             {
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-                served = new Wire.RangeRequest(range) { Serializable = true };
+                effectiveRequest = new Wire.RangeRequest(range) { Serializable = true };
             }
             await rules.CheckAsync(context, request).ConfigureAwait(false);
-            AuthorizedWriter<TResponse> writer = new(new CountedWriter<TResponse>(responses, measure), rules, context, request);
-            await call((TRequest)served, writer, context).ConfigureAwait(false);
+            AuthorizedWriter<TResponse> writer = new(new CountedWriter<TResponse>(responses, recorder), rules, context, request);
+            await call((TRequest)effectiveRequest, writer, context).ConfigureAwait(false);
         });
 
     /// <summary>Runs a bidirectional streaming call.</summary>
@@ -104,28 +104,28 @@ internal sealed class CallGate(
         Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call) =>
         StreamAsync(
             context, request: null,
-            measure => call(new CountedReader<TRequest>(requests, measure), new CountedWriter<TResponse>(responses, measure), context));
+            recorder => call(new CountedReader<TRequest>(requests, recorder), new CountedWriter<TResponse>(responses, recorder), context));
 
     /// <summary>Whether the client requires the member to have a leader (etcd's <c>hasleader</c> header).</summary>
     public static bool NeedsLeader(ServerCallContext context) => context.Header("hasleader") == "true";
 
     private async Task StreamAsync(ServerCallContext context, object? request, Func<CallRecorder, Task> call)
     {
-        RequestAdmission.Received(context);
-        using CallRecorder measure = metrics.Calls.Begin(context);
+        RequestAdmission.MarkReceived(context);
+        using CallRecorder recorder = metrics.Calls.Begin(context);
         AuditEntry? entry = null;
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
             entry = audit.Begin(context, request);
-            await call(measure).ConfigureAwait(false);
-            measure.Code = StatusCode.OK;
-            audit.Succeed(entry);
+            await call(recorder).ConfigureAwait(false);
+            recorder.Code = StatusCode.OK;
+            audit.RecordSuccess(entry);
         }
         catch (Exception e)
         {
-            RpcException failure = await FailAsync(e, context, measure).ConfigureAwait(false);
-            audit.Fail(entry, context, request, failure.Status);
+            RpcException failure = await FailAsync(e, context, recorder).ConfigureAwait(false);
+            audit.RecordFailure(entry, context, request, failure.Status);
             throw failure;
         }
     }
@@ -137,14 +137,14 @@ internal sealed class CallGate(
             throw EtcdStatus.DeadlineExceeded.Error();
         if (NeedsLeader(context) && store.Leader is null)
             throw EtcdStatus.NoLeader.Error();
-        return publication.HoldsCalls ? publication.Serving.WaitAsync(context.CancellationToken) : Task.CompletedTask;
+        return publication.BlocksCalls ? publication.Serving.WaitAsync(context.CancellationToken) : Task.CompletedTask;
     }
 
     private static bool UsesReserve(ServerCallContext context, object request) => context is WriteContext { UsesReserve: true }
         || (request is Wire.LeaseGrantRequest && context.Header(SessionWrites.ReserveHeader) == "true");
 
     // An oversized request skips the quota check, so that it fails as too large and raises no alarm.
-    private void RequireRoom(object request)
+    private void CheckQuota(object request)
     {
         EtcdApiOptions api = options.Value;
         if (api.EnforcesQuota && Quota.Cost(request) is > 0 and var cost && cost >= api.QuotaBytes - store.Status.StoreBytesUsed
@@ -152,46 +152,46 @@ internal sealed class CallGate(
             throw new RaftKvException("The request would exceed the quota.", WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
     }
 
-    private async ValueTask<RpcException> FailAsync(Exception met, ServerCallContext context, CallRecorder measure)
+    private async ValueTask<RpcException> FailAsync(Exception error, ServerCallContext context, CallRecorder recorder)
     {
         // Raise the NoSpace alarm only for the quota, because it blocks all members until it is disarmed. One member's full disk recovers
         // automatically.
-        if (met is RaftKvException { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException })
-            await alarms.NoteFullAsync(context.CancellationToken).ConfigureAwait(false);
-        RpcException told = Translate(met, context);
-        measure.Code = told.StatusCode;
-        return told;
+        if (error is RaftKvException { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException })
+            await alarms.RaiseNoSpaceAsync(context.CancellationToken).ConfigureAwait(false);
+        RpcException translated = Translate(error, context);
+        recorder.Code = translated.StatusCode;
+        return translated;
     }
 
     // Keys and values are never logged. Only KV calls count as slow requests, because others, such as Lock, block by design.
-    private void TellSlow(ServerCallContext context, TimeSpan took)
+    private void LogIfSlow(ServerCallContext context, TimeSpan elapsed)
     {
         string method = context.Method;
-        if (options.Value.SlowCallTime is { Ticks: > 0 } slow && took >= slow && _slowCalls.Allows(out long calls))
-            ApiLog.SlowCall(logger, Milliseconds(took), context.Peer, method, calls);
+        if (options.Value.SlowCallTime is { Ticks: > 0 } slow && elapsed >= slow && _slowCalls.Allows(out long calls))
+            ApiLog.SlowCall(logger, Milliseconds(elapsed), context.Peer, method, calls);
         TimeSpan expected = options.Value.SlowRequestTime;
-        if (took < expected || expected <= TimeSpan.Zero || !method.StartsWith(Keys, StringComparison.Ordinal))
+        if (elapsed < expected || expected <= TimeSpan.Zero || !method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
             return;
-        metrics.Calls.Slow.Add();
-        string prefix = method == Reads[0] ? "read-only range " : "";
+        metrics.Calls.SlowRequests.Add();
+        string prefix = method == ReadMethods[0] ? "read-only range " : "";
         if (_slowRequests.Allows(out long requests))
-            ApiLog.SlowRequest(logger, Milliseconds(took), Milliseconds(expected), prefix, method[Keys.Length..], requests);
+            ApiLog.SlowRequest(logger, Milliseconds(elapsed), Milliseconds(expected), prefix, method[KvServicePrefix.Length..], requests);
     }
 
     private static string Milliseconds(TimeSpan time) => string.Create(CultureInfo.InvariantCulture, $"{time.TotalMilliseconds:0.###}ms");
 
-    private RpcException Translate(Exception met, ServerCallContext context)
+    private RpcException Translate(Exception error, ServerCallContext context)
     {
-        if (met is OperationCanceledException && context.Deadline <= (time.GetUtcNow() + TimerSlack).UtcDateTime)
+        if (error is OperationCanceledException && context.Deadline <= (time.GetUtcNow() + TimerSlack).UtcDateTime)
             return EtcdStatus.DeadlineExceeded.Error();
-        if (met is RpcException { StatusCode: StatusCode.Unimplemented, Status.Detail.Length: 0 })
+        if (error is RpcException { StatusCode: StatusCode.Unimplemented, Status.Detail.Length: 0 })
             return EtcdStatus.Unimplemented(context.Method);
-        if (met is RaftKvException { Error: RaftKvError.Storage, Outcome: WriteOutcome.NotApplied }
+        if (error is RaftKvException { Error: RaftKvError.Storage, Outcome: WriteOutcome.NotApplied }
             && store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.Corrupt))
             return EtcdStatus.Corrupt.Error();
-        if (ErrorMap.Translate(met, Reads.Contains(context.Method)) is { } status)
+        if (ErrorMap.Translate(error, ReadMethods.Contains(context.Method)) is { } status)
             return status.Error();
-        ApiLog.CallFailed(logger, context.Method, met);
-        return new Status(StatusCode.Unknown, $"etcdserver: {met.Message}").Error();
+        ApiLog.CallFailed(logger, context.Method, error);
+        return new Status(StatusCode.Unknown, $"etcdserver: {error.Message}").Error();
     }
 }

@@ -24,7 +24,7 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls 
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
-        metrics.Calls.Expect(path, "unary");
+        metrics.Calls.RegisterMethod(path, "unary");
         gateway.Add(path, call, paths);
         direct.Add(path, call);
         _entries.Add(context => context.AddUnaryMethod(
@@ -40,7 +40,7 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls 
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
-        metrics.Calls.Expect(path, "unary");
+        metrics.Calls.RegisterMethod(path, "unary");
         gateway.Add(path, call, paths);
         direct.Add(path, call);
         _entries.Add(context => context.AddServerStreamingMethod(
@@ -54,7 +54,7 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls 
     }
 
     /// <summary>Adds a gRPC call that wraps another call. It bypasses the gate, so its handler must pass the inner call through the gate.</summary>
-    public void AddCarrier<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+    public void AddWrapper<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         _entries.Add(context => context.AddUnaryMethod(
@@ -67,7 +67,7 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls 
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
-        metrics.Calls.Expect(path, "server_stream");
+        metrics.Calls.RegisterMethod(path, "server_stream");
         gateway.AddStream(path, call, paths);
         _entries.Add(context => context.AddServerStreamingMethod(
             Method<TRequest, TResponse>(MethodType.ServerStreaming, path), [],
@@ -81,7 +81,7 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls 
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
-        metrics.Calls.Expect(path, "bidi_stream");
+        metrics.Calls.RegisterMethod(path, "bidi_stream");
         gateway.AddDuplex(path, call, paths);
         _entries.Add(context => context.AddDuplexStreamingMethod(
             Method<TRequest, TResponse>(MethodType.DuplexStreaming, path), [],

@@ -4,7 +4,7 @@ using RaftKv.Etcd.Telemetry;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Counts the messages that a client sends on a stream.</summary>
-internal sealed class CountedReader<T>(IAsyncStreamReader<T> stream, CallRecorder measure) : IAsyncStreamReader<T>
+internal sealed class CountedReader<T>(IAsyncStreamReader<T> stream, CallRecorder recorder) : IAsyncStreamReader<T>
 {
     public T Current => stream.Current;
 
@@ -12,7 +12,7 @@ internal sealed class CountedReader<T>(IAsyncStreamReader<T> stream, CallRecorde
     {
         if (!await stream.MoveNext(cancellationToken).ConfigureAwait(false))
             return false;
-        measure.Received(stream.Current);
+        recorder.Received(stream.Current);
         return true;
     }
 }

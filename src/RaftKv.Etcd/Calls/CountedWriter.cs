@@ -4,7 +4,7 @@ using RaftKv.Etcd.Telemetry;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Counts the messages that are sent on a stream.</summary>
-internal sealed class CountedWriter<T>(IServerStreamWriter<T> stream, CallRecorder measure) : IServerStreamWriter<T>
+internal sealed class CountedWriter<T>(IServerStreamWriter<T> stream, CallRecorder recorder) : IServerStreamWriter<T>
 {
     public WriteOptions? WriteOptions
     {
@@ -16,7 +16,7 @@ internal sealed class CountedWriter<T>(IServerStreamWriter<T> stream, CallRecord
 
     public Task WriteAsync(T message, CancellationToken cancellationToken)
     {
-        measure.Sent(message);
+        recorder.Sent(message);
         return stream.WriteAsync(message, cancellationToken);
     }
 }

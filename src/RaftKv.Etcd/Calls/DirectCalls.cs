@@ -25,16 +25,16 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
 
     // Consumes the body and starts the call, which then owns the deadline. Returns null, and leaves the body and the deadline untouched, if the call
     // cannot be served.
-    private delegate Task? TryStart(HttpContext http, ReadOnlySequence<byte> body, CallDeadline deadline);
+    private delegate Task? TryStart(HttpContext http, ReadOnlySequence<byte> body, GrpcDeadline deadline);
 
     /// <summary>Adds a unary call if it belongs to the KV service. Other calls are too rare to benefit.</summary>
     public void Add<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>
     {
-        if (!path.StartsWith(CallGate.Keys, StringComparison.Ordinal))
+        if (!path.StartsWith(CallGate.KvServicePrefix, StringComparison.Ordinal))
             return;
-        NonBlockingBudget memory = admission.AllowanceOf(path);
+        NonBlockingBudget memory = admission.BudgetFor(path);
         _calls.Add(path, (http, body, deadline) =>
         {
             long cost = admission.CostOf(body.Length - PrefixBytes);
@@ -59,7 +59,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
         {
             return next(http);
         }
-        CallDeadline deadline = new(http, time);
+        GrpcDeadline deadline = new(http, time);
         ValueTask<ReadResult> reading = ReadAsync(request.BodyReader, deadline.ReadToken);
         return reading.IsCompletedSuccessfully
             ? Dispatch(http, reading.Result, deadline, start, next)
@@ -70,7 +70,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
     private static async ValueTask<ReadResult> ReadAsync(PipeReader reader, CancellationToken cancellationToken)
     {
         ReadResult read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
-        while (read is { IsCompleted: false, IsCanceled: false } && read.Buffer.Length <= Math.Max(PrefixBytes - 1, SmallLength(read.Buffer)))
+        while (read is { IsCompleted: false, IsCanceled: false } && read.Buffer.Length <= Math.Max(PrefixBytes - 1, SmallMessageLength(read.Buffer)))
         {
             reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
             read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
@@ -79,35 +79,35 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
     }
 
     private static async Task DispatchAsync(
-        HttpContext http, ValueTask<ReadResult> reading, CallDeadline deadline, TryStart start, RequestDelegate next)
+        HttpContext http, ValueTask<ReadResult> reading, GrpcDeadline deadline, TryStart start, RequestDelegate next)
     {
         ReadResult read;
         try
         {
             read = await reading.ConfigureAwait(false);
         }
-        catch (Exception unread) when (unread is OperationCanceledException or IOException)
+        catch (Exception error) when (error is OperationCanceledException or IOException)
         {
             using (deadline)
-                deadline.EndUnread();
+                deadline.FailUnreadRequest();
             return;
         }
         await Dispatch(http, read, deadline, start, next).ConfigureAwait(false);
     }
 
-    private static Task Dispatch(HttpContext http, ReadResult read, CallDeadline deadline, TryStart start, RequestDelegate next)
+    private static Task Dispatch(HttpContext http, ReadResult read, GrpcDeadline deadline, TryStart start, RequestDelegate next)
     {
         ReadOnlySequence<byte> body = read.Buffer;
-        if (read.IsCompleted && body.Length == SmallLength(body) && !deadline.HasPassed && start(http, body, deadline) is { } call)
+        if (read.IsCompleted && body.Length == SmallMessageLength(body) && !deadline.HasPassed && start(http, body, deadline) is { } call)
             return call;
         // Since .NET 10, this also resets the examined position, so the next read does not wait for more data.
         http.Request.BodyReader.AdvanceTo(body.Start);
         using (deadline)
-            return deadline.TryHandOver() ? next(http) : Task.CompletedTask;
+            return deadline.TryPropagate() ? next(http) : Task.CompletedTask;
     }
 
     // Returns the length of the first message, including its prefix. Returns -1 if the message is large or compressed, or the prefix is incomplete.
-    private static long SmallLength(ReadOnlySequence<byte> body)
+    private static long SmallMessageLength(ReadOnlySequence<byte> body)
     {
         SequenceReader<byte> prefix = new(body);
         return prefix.TryRead(out byte flags) && flags == 0 && prefix.TryReadBigEndian(out int length) && length is >= 0 and <= CallMemory.SmallBytes
@@ -129,8 +129,8 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
     }
 
     private async Task RunAsync<TRequest, TResponse>(
-        HttpContext http, string path, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call, CallDeadline deadline,
-        (NonBlockingBudget From, long Bytes) held)
+        HttpContext http, string path, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call, GrpcDeadline deadline,
+        (NonBlockingBudget From, long Bytes) reservation)
         where TRequest : class
         where TResponse : IMessage
     {
@@ -148,17 +148,17 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
             }
             response.AppendTrailer("grpc-status", "0");
         }
-        catch (RpcException failed)
+        catch (RpcException error)
         {
             // A call that fails after its response has started resets the stream itself.
             if (response.HasStarted)
                 return;
-            response.Headers.GrpcStatus = failed.StatusCode.ToString("D");
-            response.Headers.GrpcMessage = PercentEncode(failed.Status.Detail);
+            response.Headers.GrpcStatus = error.StatusCode.ToString("D");
+            response.Headers.GrpcMessage = PercentEncode(error.Status.Detail);
         }
         finally
         {
-            held.From.Return(held.Bytes);
+            reservation.From.Return(reservation.Bytes);
             deadline.Dispose();
         }
     }

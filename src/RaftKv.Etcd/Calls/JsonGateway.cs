@@ -19,7 +19,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
 
     // Other HTTP methods that are accepted. etcd accepts only POST, but many examples use these. No other GET is allowed, because a link or an image
     // in a web page could send it.
-    private static readonly (string Method, string Path)[] Tolerated =
+    private static readonly (string Method, string Path)[] NonPostRoutes =
         [("PUT", "kv/put"), ("GET", "kv/range"), ("DELETE", "kv/delete"), ("DELETE", "kv/deleterange")];
 
     private readonly Dictionary<string, Func<HttpContext, Task>> _calls = [];
@@ -33,18 +33,18 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         where TResponse : class, IMessage<TResponse> =>
         Add(paths, method, async (http, context) =>
         {
-            using Reservation? held = await admission.AdmitJsonAsync(http, context.CancellationToken).ConfigureAwait(false);
+            using MemoryReservation? reservation = await admission.AdmitJsonAsync(http, context.CancellationToken).ConfigureAwait(false);
             JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax * 2);
             // An empty body is equivalent to an empty object.
             TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
             TResponse response = await gate.RunAsync(context, request, call).ConfigureAwait(false);
-            held?.Dispose();
+            reservation?.Dispose();
             // A large range writes its response directly, so there may be nothing left to write.
             if (http.Response.HasStarted)
                 return;
-            byte[] answer = Encoding.UTF8.GetBytes(JsonMessages.Write(response));
-            http.Response.ContentLength = answer.Length;
-            await http.Response.Body.WriteAsync(answer, context.CancellationToken).ConfigureAwait(false);
+            byte[] json = Encoding.UTF8.GetBytes(JsonMessages.Write(response));
+            http.Response.ContentLength = json.Length;
+            await http.Response.Body.WriteAsync(json, context.CancellationToken).ConfigureAwait(false);
         });
 
     /// <summary>Adds a server-streaming call.</summary>
@@ -107,7 +107,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
                 ? GatewaySocket.ServeAsync(http, serve)
                 : GatewayErrors.WriteAsync(http.Response, new Status(StatusCode.PermissionDenied, "This origin is not allowed"));
         }
-        return HttpMethods.IsPost(http.Request.Method) || Tolerated.Contains((http.Request.Method, path))
+        return HttpMethods.IsPost(http.Request.Method) || NonPostRoutes.Contains((http.Request.Method, path))
             ? serve(http)
             : GatewayErrors.WriteAsync(http.Response, new Status(StatusCode.Unimplemented, "Method Not Allowed"));
     }
@@ -117,19 +117,19 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         TimeSpan? timeout = GatewayContext.Timeout(http.Request.Headers);
         DateTime deadline = (time.GetUtcNow() + timeout)?.UtcDateTime ?? DateTime.MaxValue;
         using CancellationTokenSource expired = new(timeout ?? Timeout.InfiniteTimeSpan, time);
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, expired.Token);
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, expired.Token);
         http.Response.ContentType = "application/json";
         http.Response.Headers["Grpc-Metadata-Content-Type"] = "application/grpc";
         http.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         try
         {
-            await serve(http, new GatewayContext(http, method, deadline, ended.Token)).ConfigureAwait(false);
+            await serve(http, new GatewayContext(http, method, deadline, cancellation.Token)).ConfigureAwait(false);
         }
         catch (RpcException e) when (!http.RequestAborted.IsCancellationRequested)
         {
             await GatewayErrors.WriteAsync(http.Response, e.Status).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (ended.IsCancellationRequested && !http.RequestAborted.IsCancellationRequested)
+        catch (OperationCanceledException) when (cancellation.IsCancellationRequested && !http.RequestAborted.IsCancellationRequested)
         {
             await GatewayErrors.WriteAsync(http.Response, EtcdStatus.DeadlineExceeded).ConfigureAwait(false);
         }

@@ -9,37 +9,37 @@ namespace RaftKv.Etcd.Calls;
 /// </summary>
 internal static class ReadBarrierPolicy
 {
-    private static readonly object IsReached = new();
+    private static readonly object BarrierPassedKey = new();
 
     /// <summary>Whether a request needs a read barrier.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="checksUsers">Whether authentication is on.</param>
-    public static bool IsNeeded(object request, bool checksUsers) => request switch
+    /// <param name="isAuthEnabled">Whether authentication is on.</param>
+    public static bool IsNeeded(object request, bool isAuthEnabled) => request switch
     {
         // A single key also uses the barrier. It can then be read on the calling thread, which saves a hop to one of the store's read threads.
-        RangeRequest range => !range.Serializable && (checksUsers || range.RangeEnd.IsEmpty),
-        PutRequest => checksUsers,
-        TxnRequest transaction => checksUsers && !IsSerializable(transaction),
+        RangeRequest range => !range.Serializable && (isAuthEnabled || range.RangeEnd.IsEmpty),
+        PutRequest => isAuthEnabled,
+        TxnRequest transaction => isAuthEnabled && !IsSerializable(transaction),
         MemberListRequest list => list.Linearizable,
         MemberAddRequest or MemberRemoveRequest or MemberUpdateRequest or MemberPromoteRequest or AuthenticateRequest or AuthStatusRequest
             or AuthUserGetRequest or AuthUserListRequest or AuthRoleGetRequest or AuthRoleListRequest => true,
         // These need no barrier, because operators need them most when there is no leader.
         StatusRequest or HashRequest or HashKVRequest or DefragmentRequest or FactsRequest or Grpc.Health.V1.HealthCheckRequest => false,
-        _ => checksUsers,
+        _ => isAuthEnabled,
     };
 
     /// <summary>Records that the request has passed a read barrier, so that its reads do not contact the leader again.</summary>
-    public static void Reached(ServerCallContext context, object request)
+    public static void MarkPassed(ServerCallContext context, object request)
     {
         if (request is RangeRequest range)
             range.Serializable = true;
         else if (request is TxnRequest)
-            context.UserState[IsReached] = IsReached;
+            context.UserState[BarrierPassedKey] = BarrierPassedKey;
     }
 
     /// <summary>Whether a read-only transaction may use local state without a read barrier.</summary>
     public static bool NeedsNoLeader(ServerCallContext context, TxnRequest request) =>
-        IsSerializable(request) || context.UserState.ContainsKey(IsReached);
+        IsSerializable(request) || context.UserState.ContainsKey(BarrierPassedKey);
 
     // True if all operations are serializable ranges. Unlike in etcd, a transaction with only comparisons is linearizable.
     private static bool IsSerializable(TxnRequest request) => request.Success.Count + request.Failure.Count > 0

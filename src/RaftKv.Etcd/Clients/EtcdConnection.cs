@@ -18,13 +18,13 @@ public sealed class EtcdConnection : IDisposable
     {
         ArgumentNullException.ThrowIfNull(url);
         Url = url.Contains("://", StringComparison.Ordinal) ? url : $"http://{url}";
-        Uri place = new(Url);
+        Uri uri = new(Url);
         try
         {
             _client = new RaftKvClient(new RaftKvClientOptions
             {
                 // Always pass the port. The default here is the scheme's port, but RaftKvClient would use etcd's.
-                EndPoints = FormattableString.Invariant($"{place.Scheme}://{place.Host}:{place.Port}"),
+                EndPoints = FormattableString.Invariant($"{uri.Scheme}://{uri.Host}:{uri.Port}"),
                 TrustedCaFile = credentials?.TrustedRootsFile,
                 CertificateFile = credentials?.CertificateFile,
                 KeyFile = credentials?.CertificateFile is { } certificate ? credentials.KeyFile ?? certificate : null,
@@ -35,9 +35,9 @@ public sealed class EtcdConnection : IDisposable
                 AnswerBytesMax = int.MaxValue,
             });
         }
-        catch (RaftKvException mistake)
+        catch (RaftKvException error)
         {
-            throw new IOException(mistake.Message, mistake);
+            throw new IOException(error.Message, error);
         }
     }
 

@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Gateway;
 internal sealed class GatewayContext(HttpContext http, string method, DateTime deadline, CancellationToken cancellationToken) : ServerCallContext
 {
     /// <summary>The metadata key that marks calls from the JSON gateway.</summary>
-    public const string Mark = "grpcgateway-accept";
+    public const string GatewayMarkerKey = "grpcgateway-accept";
 
     private const string MetadataPrefix = "Grpc-Metadata-";
 
@@ -64,16 +64,16 @@ internal sealed class GatewayContext(HttpContext http, string method, DateTime d
 
     private static Metadata Read(IHeaderDictionary headers)
     {
-        Metadata read = new() { { Mark, headers.Accept.ToString() } };
+        Metadata metadata = new() { { GatewayMarkerKey, headers.Accept.ToString() } };
         if (headers.Authorization.ToString() is { Length: > 0 } token)
-            read.Add("token", token);
+            metadata.Add("token", token);
         if (headers.TraceParent.ToString() is { Length: > 0 } trace)
-            read.Add("traceparent", trace);
+            metadata.Add("traceparent", trace);
         foreach ((string name, Microsoft.Extensions.Primitives.StringValues value) in headers)
         {
             if (name.StartsWith(MetadataPrefix, StringComparison.OrdinalIgnoreCase) && !name.EndsWith("-bin", StringComparison.OrdinalIgnoreCase))
-                read.Add(name[MetadataPrefix.Length..], value.ToString());
+                metadata.Add(name[MetadataPrefix.Length..], value.ToString());
         }
-        return read;
+        return metadata;
     }
 }

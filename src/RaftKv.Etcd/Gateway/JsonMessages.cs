@@ -23,7 +23,7 @@ internal static class JsonMessages
         T message = new();
         try
         {
-            RequireFewObjects(json);
+            CheckObjectCount(json);
             JsonNode? node = JsonNode.Parse(json);
             if (node is not JsonObject fields)
                 throw Malformed("expected an object");
@@ -43,12 +43,12 @@ internal static class JsonMessages
         string spaced = Formatter.Format(message);
         StringBuilder text = new(spaced.Length);
         bool isQuoted = false;
-        for (int at = 0; at < spaced.Length; at++)
+        for (int index = 0; index < spaced.Length; index++)
         {
-            char next = spaced[at];
+            char next = spaced[index];
             if (isQuoted && next == '\\')
             {
-                text.Append(next).Append(spaced[++at]);
+                text.Append(next).Append(spaced[++index]);
                 continue;
             }
             if (next == '"')
@@ -59,19 +59,19 @@ internal static class JsonMessages
         return text.ToString();
     }
 
-    public static RpcException Malformed(string why) => new(new Status(StatusCode.InvalidArgument, $"malformed JSON: {why}"));
+    public static RpcException Malformed(string reason) => new(new Status(StatusCode.InvalidArgument, $"malformed JSON: {reason}"));
 
     // A parsed object takes a hundred times the memory of its text, so an oversized transaction is rejected before parsing. The limit allows two
     // objects per operation in each of a transaction's three lists.
-    private static void RequireFewObjects(ReadOnlySpan<byte> json)
+    private static void CheckObjectCount(ReadOnlySpan<byte> json)
     {
-        int most = 6 * StoreLimits.TransactionOperationsMax;
-        if (json.Count((byte)'{') <= most)
+        int objectBudget = 6 * StoreLimits.TransactionOperationsMax;
+        if (json.Count((byte)'{') <= objectBudget)
             return;
         Utf8JsonReader reader = new(json);
         while (reader.Read())
         {
-            if (reader.TokenType == JsonTokenType.StartObject && --most < 0)
+            if (reader.TokenType == JsonTokenType.StartObject && --objectBudget < 0)
                 throw EtcdStatus.TooManyOperations.Error();
         }
     }
@@ -86,8 +86,8 @@ internal static class JsonMessages
                 continue;
             if (value is JsonArray list && field.IsRepeated)
             {
-                for (int at = 0; at < list.Count; at++)
-                    Replace(list[at], field, changed => list[at] = changed);
+                for (int index = 0; index < list.Count; index++)
+                    Replace(list[index], field, changed => list[index] = changed);
             }
             else
             {

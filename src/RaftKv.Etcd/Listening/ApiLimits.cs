@@ -19,40 +19,40 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
 
     private static readonly TimeSpan IdleTime = TimeSpan.FromHours(2);
 
-    private LimitValues? _before;
-    private bool _isAlone;
+    private LimitValues? _initialLimits;
+    private bool _isApiOnlyServer;
 
     /// <summary>Records the limits that apply when the first API port is added.</summary>
-    public void Remember(KestrelServerLimits limits) => _before ??= LimitValues.Of(limits);
+    public void CaptureInitial(KestrelServerLimits limits) => _initialLimits ??= LimitValues.Of(limits);
 
     /// <summary>
     /// Lifts the server-wide limits, for a server that has only API ports. A limit that was changed after the first port was added is kept.
     /// </summary>
     public void LiftForServer(KestrelServerLimits limits)
     {
-        (LimitValues before, LimitValues now) = (_before!, LimitValues.Of(limits));
-        _isAlone = true;
+        (LimitValues before, LimitValues current) = (_initialLimits!, LimitValues.Of(limits));
+        _isApiOnlyServer = true;
         Lift(limits, admission);
-        if (now.Streams != before.Streams)
-            limits.Http2.MaxStreamsPerConnection = now.Streams;
-        if (now.Idle != before.Idle)
-            limits.KeepAliveTimeout = now.Idle;
-        if (now.BodyBytes != before.BodyBytes)
-            limits.MaxRequestBodySize = now.BodyBytes;
-        if (now.BodyRate != before.BodyRate)
-            limits.MinRequestBodyDataRate = now.BodyRate;
-        if (now.ResponseRate != before.ResponseRate)
-            limits.MinResponseDataRate = now.ResponseRate;
+        if (current.Streams != before.Streams)
+            limits.Http2.MaxStreamsPerConnection = current.Streams;
+        if (current.Idle != before.Idle)
+            limits.KeepAliveTimeout = current.Idle;
+        if (current.BodyBytes != before.BodyBytes)
+            limits.MaxRequestBodySize = current.BodyBytes;
+        if (current.BodyRate != before.BodyRate)
+            limits.MinRequestBodyDataRate = current.BodyRate;
+        if (current.ResponseRate != before.ResponseRate)
+            limits.MinResponseDataRate = current.ResponseRate;
     }
 
     /// <summary>The last connection middleware of an API port. Kestrel calls it once, when it binds the port.</summary>
     public ConnectionDelegate LiftForPort(ConnectionDelegate http)
     {
-        if (_isAlone)
+        if (_isApiOnlyServer)
             return http;
-        object? context = Detach(http.Target, "ServiceContext");
-        object? limits = Detach(Detach(context, nameof(KestrelServerOptions)), nameof(KestrelServerLimits));
-        if (Detach(limits, nameof(Http2Limits)) is null)
+        object? context = CloneField(http.Target, "ServiceContext");
+        object? limits = CloneField(CloneField(context, nameof(KestrelServerOptions)), nameof(KestrelServerLimits));
+        if (CloneField(limits, nameof(Http2Limits)) is null)
             ApiLog.LimitsKept(logger);
         else
             Lift((KestrelServerLimits)limits!, admission);
@@ -66,12 +66,12 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
         limits.MaxRequestBodySize = null;
         limits.MinRequestBodyDataRate = null;
         limits.MinResponseDataRate = null;
-        admission?.Limit(limits.Http2);
+        admission?.ApplyLimits(limits.Http2);
     }
 
     // Replaces the owner's field of the given type with a shallow copy. Returns the copy, or null if there is no such field.
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "A field that was trimmed is reported in the log.")]
-    private static object? Detach(object? owner, string type)
+    private static object? CloneField(object? owner, string type)
     {
         FieldInfo? field = owner?.GetType().GetFields(Instance).FirstOrDefault(field => field.FieldType.Name == type);
         if (field?.GetValue(owner) is not { } shared)

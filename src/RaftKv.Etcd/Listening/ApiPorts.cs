@@ -24,7 +24,7 @@ internal sealed class ApiPorts(KestrelServerOptions kestrel, IServiceProvider se
     public Func<ConnectionDelegate, ConnectionDelegate> LiftLimits { get; init; } = static http => http;
 
     /// <summary>Prepares a server that has no other ports. Its limits can simply be lifted for all of them.</summary>
-    public static ApiPorts OfOwnServer(KestrelServerOptions kestrel, IServiceProvider services)
+    public static ApiPorts ForDedicatedServer(KestrelServerOptions kestrel, IServiceProvider services)
     {
         ApiLimits.Lift(kestrel.Limits, services.GetRequiredService<RequestAdmission>());
         return new ApiPorts(kestrel, services);
@@ -54,7 +54,7 @@ internal sealed class ApiPorts(KestrelServerOptions kestrel, IServiceProvider se
         kestrel.Listen(ports.Add(address, PortProtocol.Http2), listen =>
         {
             listen.Protocols = HttpProtocols.Http2;
-            listen.Use(next => connection => HoldAsync(services.GetRequiredService<MemberPublication>(), connection, next));
+            listen.Use(next => connection => DelayUntilServingAsync(services.GetRequiredService<MemberPublication>(), connection, next));
             listen.Use(AuthorityRepairPipe.Use).Use(LiftLimits);
         });
     }
@@ -64,7 +64,7 @@ internal sealed class ApiPorts(KestrelServerOptions kestrel, IServiceProvider se
         ServerCertificates certificates =
             new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
         if (tls.TrustedRootsFile is not null)
-            services.GetService<OpenApiWarning>()?.RequiresCertificates = true;
+            services.GetService<UnprotectedApiWarning>()?.RequiresCertificates = true;
         kestrel.Listen(services.GetService<SharedPortFactory>()?.Add(address, PortProtocol.Tls) ?? address, listen =>
         {
             if (HasDefaultTls(listen))
@@ -75,7 +75,7 @@ internal sealed class ApiPorts(KestrelServerOptions kestrel, IServiceProvider se
             }
             listen.UseHttps(new TlsHandshakeCallbackOptions
             {
-                OnConnection = context => ValueTask.FromResult(Offer(certificates.For(context.Connection), services)),
+                OnConnection = context => ValueTask.FromResult(RestrictProtocols(certificates.GetTlsOptions(context.Connection), services)),
             });
             listen.Use(CertificateRefusal.Use).Use(certificates.Monitor);
             listen.Use(AuthorityRepairPipe.Use).Use(LiftLimits);
@@ -83,19 +83,19 @@ internal sealed class ApiPorts(KestrelServerOptions kestrel, IServiceProvider se
     }
 
     // gRPC clients send calls to any member that completes the HTTP/2 handshake. So a member delays the handshake until it can serve.
-    private static async Task HoldAsync(MemberPublication publication, ConnectionContext connection, ConnectionDelegate next)
+    private static async Task DelayUntilServingAsync(MemberPublication publication, ConnectionContext connection, ConnectionDelegate next)
     {
-        if (publication.HoldsCalls)
+        if (publication.BlocksCalls)
             await publication.Serving.WaitAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!publication.HoldsCalls)
+        if (!publication.BlocksCalls)
             await next(connection).ConfigureAwait(false);
     }
 
     // The TLS counterpart of HoldAsync: offers only HTTP/1.1 until the member can serve. Delaying HTTP/2 instead would block probes, which choose it
     // too.
-    private static SslServerAuthenticationOptions Offer(SslServerAuthenticationOptions options, IServiceProvider services)
+    private static SslServerAuthenticationOptions RestrictProtocols(SslServerAuthenticationOptions options, IServiceProvider services)
     {
-        if (services.GetService<MemberPublication>() is { HoldsCalls: true })
+        if (services.GetService<MemberPublication>() is { BlocksCalls: true })
             options.ApplicationProtocols = [SslApplicationProtocol.Http11];
         return options;
     }

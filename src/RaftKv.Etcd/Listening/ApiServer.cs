@@ -29,7 +29,7 @@ internal sealed class ApiServer(IServiceProvider services, Action<IEndpointRoute
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
         {
-            ApiPorts ports = ApiPorts.OfOwnServer(kestrel, services);
+            ApiPorts ports = ApiPorts.ForDedicatedServer(kestrel, services);
             foreach (ApiAddress address in services.GetServices<ApiAddress>())
                 ports.Listen(address.EndPoint, address.Tls);
         });

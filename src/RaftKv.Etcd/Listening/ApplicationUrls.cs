@@ -23,16 +23,17 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
     public override int Order => 0;
 
     /// <summary>Records that the API has a port.</summary>
-    public void Remember(KestrelServerOptions kestrel, ApiLimits limits) => _server = (kestrel, limits);
+    public void RegisterServer(KestrelServerOptions kestrel, ApiLimits limits) => _server = (kestrel, limits);
 
     // Runs after the host has collected the addresses, and before Kestrel binds.
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app =>
     {
         IServerAddressesFeature? urls = app.ServerFeatures.Get<IServerAddressesFeature>();
         if (_server is var (kestrel, limits) && urls is not { PreferHostingUrls: true, Addresses.Count: > 0 }
-            && PortsIfOnlyTheApis(kestrel) is { } ports)
+            && GetPortsIfApiOnly(kestrel) is { } ports)
         {
-            foreach (BindingAddress url in (urls?.Addresses ?? []).Select(BindingAddress.Parse).Where(url => !ports.Any(port => IsAt(url, port))))
+            foreach (BindingAddress url in (urls?.Addresses ?? []).Select(BindingAddress.Parse).Where(
+                url => !ports.Any(port => MatchesPort(url, port))))
                 Listen(kestrel, url);
             urls?.Addresses.Clear();
             if (!_isListening)
@@ -41,29 +42,29 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
         next(app);
     };
 
-    public bool AppliesToEndpoints(IReadOnlyList<Endpoint> endpoints) => _isListening && endpoints.Any(IsTheApis);
+    public bool AppliesToEndpoints(IReadOnlyList<Endpoint> endpoints) => _isListening && endpoints.Any(IsApiEndpoint);
 
     public Task ApplyAsync(HttpContext httpContext, CandidateSet candidates)
     {
-        for (int at = 0; at < candidates.Count && httpContext.Features.Get<ApplicationUrls>() is not null; at++)
+        for (int index = 0; index < candidates.Count && httpContext.Features.Get<ApplicationUrls>() is not null; index++)
         {
-            if (candidates.IsValidCandidate(at) && IsTheApis(candidates[at].Endpoint))
-                candidates.SetValidity(at, false);
+            if (candidates.IsValidCandidate(index) && IsApiEndpoint(candidates[index].Endpoint))
+                candidates.SetValidity(index, false);
         }
         return Task.CompletedTask;
     }
 
-    private static bool IsTheApis(Endpoint endpoint) => endpoint.Metadata.GetMetadata<ApplicationUrls>() is not null;
+    private static bool IsApiEndpoint(Endpoint endpoint) => endpoint.Metadata.GetMetadata<ApplicationUrls>() is not null;
 
     // Returns null if the application configures endpoints of its own, because Kestrel would then ignore --urls anyway.
-    private static EndPoint[]? PortsIfOnlyTheApis(KestrelServerOptions kestrel)
+    private static EndPoint[]? GetPortsIfApiOnly(KestrelServerOptions kestrel)
     {
         if (kestrel.ConfigurationLoader?.Configuration.GetSection("Endpoints").GetChildren().Any() == true)
             return null;
         try
         {
             EndPoint[] all = [.. EndpointsInCode(kestrel).Select(listen => listen.EndPoint)];
-            return all.All(place => place is SharedEndPoint) ? [.. all.Select(place => ((SharedEndPoint)place).Port.Address)] : null;
+            return all.All(endPoint => endPoint is SharedEndPoint) ? [.. all.Select(endPoint => ((SharedEndPoint)endPoint).Port.Address)] : null;
         }
         catch (MissingMemberException)
         {
@@ -75,7 +76,7 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_CodeBackedListenOptions")]
     private static extern List<ListenOptions> EndpointsInCode(KestrelServerOptions kestrel);
 
-    private static bool IsAt(BindingAddress url, EndPoint port) => url.IsUnixPipe
+    private static bool MatchesPort(BindingAddress url, EndPoint port) => url.IsUnixPipe
         ? port is UnixDomainSocketEndPoint socket && socket.ToString() == url.UnixPipePath
         : url.Port != 0 && port is IPEndPoint address && address.Port == url.Port;
 
@@ -84,9 +85,11 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
     {
         bool isSecure = url.Scheme.Equals(Uri.UriSchemeHttps, StringComparison.OrdinalIgnoreCase);
         if (url.PathBase.Length > 0 || !(isSecure || url.Scheme.Equals(Uri.UriSchemeHttp, StringComparison.OrdinalIgnoreCase)))
+        {
             throw new InvalidOperationException(
                 $"The application cannot listen at {url}: an address must begin with http or https, and must have no path.");
-        void Mark(ListenOptions listen)
+        }
+        void TagConnections(ListenOptions listen)
         {
             listen.Use(next => connection =>
             {
@@ -98,14 +101,14 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
         }
         _isListening = true;
         if (url.IsUnixPipe)
-            kestrel.ListenUnixSocket(url.UnixPipePath, Mark);
+            kestrel.ListenUnixSocket(url.UnixPipePath, TagConnections);
         else if (url.IsNamedPipe)
-            kestrel.ListenNamedPipe(url.NamedPipeName, Mark);
+            kestrel.ListenNamedPipe(url.NamedPipeName, TagConnections);
         else if ($".{url.Host}".EndsWith(".localhost", StringComparison.OrdinalIgnoreCase))
-            kestrel.ListenLocalhost(url.Port, Mark);
+            kestrel.ListenLocalhost(url.Port, TagConnections);
         else if (IPAddress.TryParse(url.Host, out IPAddress? address))
-            kestrel.Listen(address, url.Port, Mark);
+            kestrel.Listen(address, url.Port, TagConnections);
         else
-            kestrel.ListenAnyIP(url.Port, Mark);
+            kestrel.ListenAnyIP(url.Port, TagConnections);
     }
 }

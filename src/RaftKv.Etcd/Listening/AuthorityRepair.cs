@@ -14,40 +14,40 @@ internal static class AuthorityRepair
     private const int HttpBits = 41;
     private const int HttpsBits = 46;
     private const ulong Http = 0b100111_01001_01001_101011_1011100_011000_011000;
-    private const ulong HttpMended = 0b100111_01001_01001_101011_1111001_010110_010110;
+    private const ulong HttpRepaired = 0b100111_01001_01001_101011_1111001_010110_010110;
     private const ulong Https = 0b100111_01001_01001_101011_01000_1011100_011000_011000;
-    private const ulong HttpsMended = 0b100111_01001_01001_101011_01000_1111001_010110_010110;
+    private const ulong HttpsRepaired = 0b100111_01001_01001_101011_01000_1111001_010110_010110;
 
     /// <summary>Repairs the host in a header block. Returns false if it needs no repair, or if the block is malformed.</summary>
-    public static bool Mend(Span<byte> block)
+    public static bool TryRepair(Span<byte> block)
     {
-        int at = 0;
-        while (at < block.Length)
+        int offset = 0;
+        while (offset < block.Length)
         {
-            byte kind = block[at];
+            byte kind = block[offset];
             if (kind >= 0x80)
             {
-                if (ReadNumber(block, ref at, 7) < 0)
+                if (ReadNumber(block, ref offset, 7) < 0)
                     return false;
                 continue;
             }
             if (kind is >= 0x20 and < 0x40)
             {
-                if (ReadNumber(block, ref at, 5) < 0)
+                if (ReadNumber(block, ref offset, 5) < 0)
                     return false;
                 continue;
             }
-            int name = ReadNumber(block, ref at, kind >= 0x40 ? 6 : 4);
-            if (name < 0 || (name == 0 && ReadText(block, ref at, out _).IsEmpty))
+            int name = ReadNumber(block, ref offset, kind >= 0x40 ? 6 : 4);
+            if (name < 0 || (name == 0 && ReadText(block, ref offset, out _).IsEmpty))
                 return false;
-            Span<byte> value = ReadText(block, ref at, out bool isCompressed);
+            Span<byte> value = ReadText(block, ref offset, out bool isCompressed);
             if (name == AuthorityIndex)
-                return isCompressed ? MendCompressed(value) : MendPlain(value);
+                return isCompressed ? RepairCompressed(value) : RepairPlain(value);
         }
         return false;
     }
 
-    private static bool MendPlain(Span<byte> host)
+    private static bool RepairPlain(Span<byte> host)
     {
         int end = host.StartsWith("http://"u8) ? 4 : host.StartsWith("https://"u8) ? 5 : 0;
         if (end == 0)
@@ -56,42 +56,42 @@ internal static class AuthorityRepair
         return true;
     }
 
-    private static bool MendCompressed(Span<byte> host)
+    private static bool RepairCompressed(Span<byte> host)
     {
         if (host.Length < sizeof(ulong))
             return false;
         ulong beginning = BinaryPrimitives.ReadUInt64BigEndian(host);
-        ulong change = (beginning >> (64 - HttpBits)) == Http ? (Http ^ HttpMended) << (64 - HttpBits)
-            : (beginning >> (64 - HttpsBits)) == Https ? (Https ^ HttpsMended) << (64 - HttpsBits) : 0;
+        ulong change = (beginning >> (64 - HttpBits)) == Http ? (Http ^ HttpRepaired) << (64 - HttpBits)
+            : (beginning >> (64 - HttpsBits)) == Https ? (Https ^ HttpsRepaired) << (64 - HttpsBits) : 0;
         BinaryPrimitives.WriteUInt64BigEndian(host, beginning ^ change);
         return change != 0;
     }
 
-    private static Span<byte> ReadText(Span<byte> block, ref int at, out bool isCompressed)
+    private static Span<byte> ReadText(Span<byte> block, ref int offset, out bool isCompressed)
     {
-        isCompressed = at < block.Length && block[at] >= 0x80;
-        int length = ReadNumber(block, ref at, 7);
-        if (length < 0 || length > block.Length - at)
+        isCompressed = offset < block.Length && block[offset] >= 0x80;
+        int length = ReadNumber(block, ref offset, 7);
+        if (length < 0 || length > block.Length - offset)
         {
-            at = block.Length;
+            offset = block.Length;
             return [];
         }
-        at += length;
-        return block.Slice(at - length, length);
+        offset += length;
+        return block.Slice(offset - length, length);
     }
 
     // Reads an HPACK integer (RFC 7541, section 5.1). Returns -1 if it is truncated or too large for a header.
-    private static int ReadNumber(ReadOnlySpan<byte> block, ref int at, int prefixBits)
+    private static int ReadNumber(ReadOnlySpan<byte> block, ref int offset, int prefixBits)
     {
-        if (at >= block.Length)
+        if (offset >= block.Length)
             return -1;
-        int most = (1 << prefixBits) - 1;
-        int number = block[at++] & most;
-        if (number < most)
+        int prefixMax = (1 << prefixBits) - 1;
+        int number = block[offset++] & prefixMax;
+        if (number < prefixMax)
             return number;
-        for (int shift = 0; shift <= 14 && at < block.Length; shift += 7)
+        for (int shift = 0; shift <= 14 && offset < block.Length; shift += 7)
         {
-            byte next = block[at++];
+            byte next = block[offset++];
             number += (next & 0x7F) << shift;
             if (next < 0x80)
                 return number;

@@ -15,14 +15,14 @@ internal sealed class AuthorityRepairReader(PipeReader inner) : PipeReader
     private const byte Padded = 0x08;
     private const byte Prioritized = 0x20;
 
-    private bool _isOver;
-    private bool _isBegun;
-    private bool _isMending;
-    private ReadOnlySequence<byte> _given;
+    private bool _isPassThrough;
+    private bool _isPrefaceRead;
+    private bool _isRepairing;
+    private ReadOnlySequence<byte> _returnedBuffer;
 
     // The number of bytes, from the start of the buffer, that were inspected and may be passed on. It exceeds the buffer's length while the rest of a
     // frame other than HEADERS is still arriving.
-    private long _seen;
+    private long _inspectedBytes;
 
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
@@ -31,8 +31,8 @@ internal sealed class AuthorityRepairReader(PipeReader inner) : PipeReader
         while (true)
         {
             ReadResult read = await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
-            if (Pass(read, out ReadResult passed))
-                return passed;
+            if (TryForward(read, out ReadResult forwarded))
+                return forwarded;
         }
     }
 
@@ -40,7 +40,7 @@ internal sealed class AuthorityRepairReader(PipeReader inner) : PipeReader
     {
         while (inner.TryRead(out ReadResult read))
         {
-            if (Pass(read, out result))
+            if (TryForward(read, out result))
                 return true;
         }
         result = default;
@@ -51,8 +51,8 @@ internal sealed class AuthorityRepairReader(PipeReader inner) : PipeReader
 
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
-        if (!_isOver)
-            _seen -= _given.Slice(0, consumed).Length;
+        if (!_isPassThrough)
+            _inspectedBytes -= _returnedBuffer.Slice(0, consumed).Length;
         inner.AdvanceTo(consumed, examined);
     }
 
@@ -63,68 +63,68 @@ internal sealed class AuthorityRepairReader(PipeReader inner) : PipeReader
     public override ValueTask CompleteAsync(Exception? exception = null) => inner.CompleteAsync(exception);
 
     // Returns false if nothing can be passed on yet. The buffer has then been returned to the inner reader.
-    private bool Pass(ReadResult read, out ReadResult passed)
+    private bool TryForward(ReadResult read, out ReadResult forwarded)
     {
-        passed = read;
-        if (_isOver)
+        forwarded = read;
+        if (_isPassThrough)
             return true;
-        Look(read.Buffer);
-        if (_isOver || read.IsCompleted || read.IsCanceled)
+        InspectFrames(read.Buffer);
+        if (_isPassThrough || read.IsCompleted || read.IsCanceled)
         {
-            _given = read.Buffer;
+            _returnedBuffer = read.Buffer;
             return true;
         }
-        _given = read.Buffer.Slice(0, Math.Min(_seen, read.Buffer.Length));
-        passed = new ReadResult(_given, read.IsCanceled, read.IsCompleted);
-        if (!_given.IsEmpty)
+        _returnedBuffer = read.Buffer.Slice(0, Math.Min(_inspectedBytes, read.Buffer.Length));
+        forwarded = new ReadResult(_returnedBuffer, read.IsCanceled, read.IsCompleted);
+        if (!_returnedBuffer.IsEmpty)
             return true;
         inner.AdvanceTo(read.Buffer.Start, read.Buffer.End);
         return false;
     }
 
-    private void Look(ReadOnlySequence<byte> buffer)
+    private void InspectFrames(ReadOnlySequence<byte> buffer)
     {
-        if (!_isBegun)
+        if (!_isPrefaceRead)
         {
             if (buffer.Length < Preface.Length)
                 return;
-            _isBegun = true;
-            _isOver = !buffer.Slice(0, Preface.Length).ToArray().AsSpan().SequenceEqual(Preface);
-            _seen = Preface.Length;
+            _isPrefaceRead = true;
+            _isPassThrough = !buffer.Slice(0, Preface.Length).ToArray().AsSpan().SequenceEqual(Preface);
+            _inspectedBytes = Preface.Length;
         }
         Span<byte> header = stackalloc byte[FrameHeaderBytes];
-        while (!_isOver && buffer.Length - _seen >= FrameHeaderBytes)
+        while (!_isPassThrough && buffer.Length - _inspectedBytes >= FrameHeaderBytes)
         {
-            buffer.Slice(_seen, FrameHeaderBytes).CopyTo(header);
+            buffer.Slice(_inspectedBytes, FrameHeaderBytes).CopyTo(header);
             int length = (header[0] << 16) | (header[1] << 8) | header[2];
             if (header[3] == HeadersFrame)
             {
                 // Hold back a HEADERS frame until it is complete.
-                if (buffer.Length - _seen - FrameHeaderBytes < length)
+                if (buffer.Length - _inspectedBytes - FrameHeaderBytes < length)
                     return;
                 // Keep repairing after the first request. Later requests refer to its host by index, but send the host again once HPACK has evicted
                 // it.
-                _isMending |= Mend(buffer.Slice(_seen + FrameHeaderBytes, length), header[4]);
-                _isOver = !_isMending;
+                _isRepairing |= TryRepair(buffer.Slice(_inspectedBytes + FrameHeaderBytes, length), header[4]);
+                _isPassThrough = !_isRepairing;
             }
-            _seen += FrameHeaderBytes + length;
+            _inspectedBytes += FrameHeaderBytes + length;
         }
     }
 
-    private static bool Mend(ReadOnlySequence<byte> frame, byte flags)
+    private static bool TryRepair(ReadOnlySequence<byte> frame, byte flags)
     {
         int start = ((flags & Padded) != 0 ? 1 : 0) + ((flags & Prioritized) != 0 ? 5 : 0);
         if (start > frame.Length)
             return false;
         byte[] block = frame.Slice(start).ToArray();
-        if (!AuthorityRepair.Mend(block))
+        if (!AuthorityRepair.TryRepair(block))
             return false;
         // Writing in place is safe: only this connection uses the buffers, and nothing else has read them yet.
-        int at = 0;
+        int offset = 0;
         foreach (ReadOnlyMemory<byte> part in frame.Slice(start))
         {
-            block.AsSpan(at, part.Length).CopyTo(MemoryMarshal.AsMemory(part).Span);
-            at += part.Length;
+            block.AsSpan(offset, part.Length).CopyTo(MemoryMarshal.AsMemory(part).Span);
+            offset += part.Length;
         }
         return true;
     }

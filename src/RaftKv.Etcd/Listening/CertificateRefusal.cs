@@ -23,7 +23,7 @@ internal sealed class CertificateRefusal
     private const byte EndOfStream = 1;
     private const byte EndOfHeaders = 4;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Why the connection is rejected, or null if it is accepted.</summary>
     public string? Reason { get; set; }
@@ -36,21 +36,21 @@ internal sealed class CertificateRefusal
 
     private static async Task RefuseAsync(IDuplexPipe client, string reason)
     {
-        using CancellationTokenSource patience = new(Patience, TimeProvider.System);
+        using CancellationTokenSource timeout = new(DrainTimeout, TimeProvider.System);
         try
         {
-            bool isTold = false;
+            bool hasResponded = false;
             // Drain the input. Closing a socket with unread bytes resets the connection, which discards the response.
             while (true)
             {
-                ReadResult read = await client.Input.ReadAsync(patience.Token).ConfigureAwait(false);
-                if (!isTold && AnswerTo(read.Buffer.ToArray(), $"tls: the server refuses this client: {reason}") is { } answer)
+                ReadResult read = await client.Input.ReadAsync(timeout.Token).ConfigureAwait(false);
+                if (!hasResponded && BuildResponse(read.Buffer.ToArray(), $"tls: the server refuses this client: {reason}") is { } response)
                 {
-                    await client.Output.WriteAsync(answer, patience.Token).ConfigureAwait(false);
-                    isTold = true;
+                    await client.Output.WriteAsync(response, timeout.Token).ConfigureAwait(false);
+                    hasResponded = true;
                 }
-                bool isLast = read.IsCompleted || (!isTold && read.Buffer.Length > RequestBytesMax);
-                client.Input.AdvanceTo(isTold ? read.Buffer.End : read.Buffer.Start, read.Buffer.End);
+                bool isLast = read.IsCompleted || (!hasResponded && read.Buffer.Length > RequestBytesMax);
+                client.Input.AdvanceTo(hasResponded ? read.Buffer.End : read.Buffer.Start, read.Buffer.End);
                 if (isLast)
                     return;
             }
@@ -62,7 +62,7 @@ internal sealed class CertificateRefusal
     }
 
     // Returns null until a request has started.
-    private static byte[]? AnswerTo(ReadOnlySpan<byte> request, string text)
+    private static byte[]? BuildResponse(ReadOnlySpan<byte> request, string text)
     {
         byte[] body = Encoding.UTF8.GetBytes($"{text}\n");
         if (Preface.StartsWith(request))
@@ -75,7 +75,7 @@ internal sealed class CertificateRefusal
         for (ReadOnlySpan<byte> frames = request[Preface.Length..]; frames.Length >= FrameHeaderBytes;)
         {
             if (frames[3] == Headers)
-                return AnswerStream(frames[5..FrameHeaderBytes], text, body);
+                return BuildHttp2Response(frames[5..FrameHeaderBytes], text, body);
             int length = (int)(BinaryPrimitives.ReadUInt32BigEndian(frames) >> 8);
             frames = frames[Math.Min(frames.Length, FrameHeaderBytes + length)..];
         }
@@ -83,7 +83,7 @@ internal sealed class CertificateRefusal
     }
 
     // See RFC 9113. The GOAWAY frame tells the client that its later requests were not processed.
-    private static byte[] AnswerStream(ReadOnlySpan<byte> stream, string text, byte[] body)
+    private static byte[] BuildHttp2Response(ReadOnlySpan<byte> stream, string text, byte[] body)
     {
         ReadOnlySpan<byte> connection = [0, 0, 0, 0];
         ReadOnlySpan<byte> noError = [0, 0, 0, 0];
@@ -107,10 +107,10 @@ internal sealed class CertificateRefusal
 
     private static byte[] Literal(string text)
     {
-        const int Full = 127;
-        List<byte> bytes = [(byte)Math.Min(text.Length, Full)];
-        for (int rest = text.Length - Full; rest >= 0; rest = rest > Full ? rest >> 7 : -1)
-            bytes.Add((byte)(rest > Full ? rest | 128 : rest));
+        const int PrefixMax = 127;
+        List<byte> bytes = [(byte)Math.Min(text.Length, PrefixMax)];
+        for (int rest = text.Length - PrefixMax; rest >= 0; rest = rest > PrefixMax ? rest >> 7 : -1)
+            bytes.Add((byte)(rest > PrefixMax ? rest | 128 : rest));
         return [.. bytes, .. Encoding.ASCII.GetBytes(text)];
     }
 }

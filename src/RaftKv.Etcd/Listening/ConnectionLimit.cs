@@ -11,28 +11,28 @@ namespace RaftKv.Etcd.Listening;
 internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<ConnectionLimit> logger, TimeProvider time)
 {
     // Each port accepts this many connections regardless of the limit, so that probes on a separate port still get through.
-    private const int OwnMax = 16;
+    private const int GuaranteedPerPort = 16;
 
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<ConnectionContext, (object Port, LinkedListNode<ConnectionContext> Silent)> _open = [];
+    private readonly Dictionary<ConnectionContext, (object Port, LinkedListNode<ConnectionContext> Unreachable)> _open = [];
     private readonly Dictionary<object, int> _counts = [];
-    private readonly LinkedList<ConnectionContext> _silent = [];
+    private readonly LinkedList<ConnectionContext> _idle = [];
     private long? _warnedAt;
 
     /// <summary>Counts a connection until it is closed.</summary>
     /// <returns>The connection to close, which may be the new one, or null if the limit is not exceeded.</returns>
     public ConnectionContext? Admit(ConnectionContext connection, object port)
     {
-        ConnectionContext? surplus = null;
+        ConnectionContext? evicted = null;
         lock (_lock)
         {
-            _open.Add(connection, (port, _silent.AddLast(connection)));
-            int own = _counts[port] = _counts.GetValueOrDefault(port) + 1;
-            if (_open.Count > options.Value.ConnectionsMax && own > OwnMax)
-                Forget(surplus = _silent.First!.Value);
-            if (surplus is not null && (_warnedAt is not { } last || time.GetElapsedTime(last) > WarningInterval))
+            _open.Add(connection, (port, _idle.AddLast(connection)));
+            int portCount = _counts[port] = _counts.GetValueOrDefault(port) + 1;
+            if (_open.Count > options.Value.ConnectionsMax && portCount > GuaranteedPerPort)
+                Remove(evicted = _idle.First!.Value);
+            if (evicted is not null && (_warnedAt is not { } last || time.GetElapsedTime(last) > WarningInterval))
             {
                 _warnedAt = time.GetTimestamp();
                 ApiLog.ConnectionsLimited(logger, options.Value.ConnectionsMax);
@@ -41,27 +41,28 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
         connection.ConnectionClosed.Register(() =>
         {
             lock (_lock)
-                Forget(connection);
+                Remove(connection);
         });
-        return surplus;
+        return evicted;
     }
 
     /// <summary>Records that a client has sent its first bytes.</summary>
-    public void Heard(ConnectionContext connection)
+    public void MarkActive(ConnectionContext connection)
     {
         lock (_lock)
         {
-            if (_open.TryGetValue(connection, out (object Port, LinkedListNode<ConnectionContext> Silent) known) && known.Silent.List is not null)
-                _silent.Remove(known.Silent);
+            if (_open.TryGetValue(connection, out (object Port, LinkedListNode<ConnectionContext> Unreachable) entry)
+                && entry.Unreachable.List is not null)
+                _idle.Remove(entry.Unreachable);
         }
     }
 
-    private void Forget(ConnectionContext connection)
+    private void Remove(ConnectionContext connection)
     {
-        if (!_open.Remove(connection, out (object Port, LinkedListNode<ConnectionContext> Silent) known))
+        if (!_open.Remove(connection, out (object Port, LinkedListNode<ConnectionContext> Unreachable) entry))
             return;
-        _counts[known.Port]--;
-        if (known.Silent.List is not null)
-            _silent.Remove(known.Silent);
+        _counts[entry.Port]--;
+        if (entry.Unreachable.List is not null)
+            _idle.Remove(entry.Unreachable);
     }
 }

@@ -10,20 +10,20 @@ internal sealed class ProtocolListener(SharedPort port) : IConnectionListener
     private const int WaitingMax = 512;
 
     // When the queue is full, SharedPort waits before it adds more connections. Kestrel drains the queue as fast as it can.
-    private readonly Channel<ConnectionContext> _sorted = Channel.CreateBounded<ConnectionContext>(WaitingMax);
+    private readonly Channel<ConnectionContext> _pending = Channel.CreateBounded<ConnectionContext>(WaitingMax);
 
     public EndPoint EndPoint => port.Address;
 
-    public ValueTask HandOverAsync(ConnectionContext connection, CancellationToken cancellationToken) =>
-        _sorted.Writer.WriteAsync(connection, cancellationToken);
+    public ValueTask EnqueueAsync(ConnectionContext connection, CancellationToken cancellationToken) =>
+        _pending.Writer.WriteAsync(connection, cancellationToken);
 
-    public void Complete() => _sorted.Writer.TryComplete();
+    public void Complete() => _pending.Writer.TryComplete();
 
     public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
     {
-        while (await _sorted.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
+        while (await _pending.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
         {
-            if (_sorted.Reader.TryRead(out ConnectionContext? connection))
+            if (_pending.Reader.TryRead(out ConnectionContext? connection))
                 return connection;
         }
         return null;

@@ -21,11 +21,11 @@ internal sealed class ServerCertificates
     private readonly Lock _lock = new();
     private readonly CertificateMonitor _monitor = new();
     private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) _current;
-    private string _seen;
+    private string _fingerprint;
     private string? _failure;
     private string? _checkFailure;
     private ITimer? _timer;
-    private int _monitored;
+    private int _monitoredCount;
 
     /// <exception cref="IOException">A file cannot be read.</exception>
     /// <exception cref="CryptographicException">A file has the wrong content, or the certificate and the key do not match.</exception>
@@ -36,7 +36,7 @@ internal sealed class ServerCertificates
         SecretFile.Require("The key file", files.KeyFile);
         if (files.TrustedRootsFile is { } roots)
             SecretFile.Require("The file of trusted roots", roots);
-        _seen = Look();
+        _fingerprint = FingerprintFiles();
         _current = Read();
     }
 
@@ -45,12 +45,12 @@ internal sealed class ServerCertificates
     /// rejection.
     /// </summary>
     [SuppressMessage("Security", "CA5359", Justification = "The callback keeps its verdict, and CertificateRefusal goes by it.")]
-    public SslServerAuthenticationOptions For(ConnectionContext connection)
+    public SslServerAuthenticationOptions GetTlsOptions(ConnectionContext connection)
     {
-        (SslStreamCertificateContext own, X509ChainPolicy? trust) = Current();
+        (SslStreamCertificateContext serverCertificate, X509ChainPolicy? trust) = Current();
         SslServerAuthenticationOptions options = new()
         {
-            ServerCertificateContext = own,
+            ServerCertificateContext = serverCertificate,
             ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
             EnabledSslProtocols = _files.Policy.Protocols,
             CipherSuitesPolicy = _files.Policy.CipherSuites,
@@ -63,12 +63,12 @@ internal sealed class ServerCertificates
         connection.Features.Set(verdict);
         options.RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
         {
-            verdict.Reason = CertificateChecks.Distrust(certificate, chain, errors)
+            verdict.Reason = CertificateChecks.FindTrustError(certificate, chain, errors)
                 ?? _files.Policy.Refuses?.Invoke(new TlsPeer(chain!, connection.RemoteEndPoint, wasDialed: false));
             if (verdict.Reason is { } refusal)
                 ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, refusal);
             else
-                connection.Features.Set(new CertificateMonitor.Admission(chain!, wasDialed: false, needsAnchor: true));
+                connection.Features.Set(new CertificateMonitor.VerifiedChain(chain!, wasDialed: false, needsAnchor: true));
             return true;
         };
         return options;
@@ -76,9 +76,9 @@ internal sealed class ServerCertificates
 
     /// <summary>The connection middleware that closes a connection once its certificate is no longer trusted. Install it after TLS.</summary>
     public ConnectionDelegate Monitor(ConnectionDelegate next) => connection =>
-        connection.Features.Get<CertificateMonitor.Admission>() is { } admission ? MonitorAsync(connection, admission, next) : next(connection);
+        connection.Features.Get<CertificateMonitor.VerifiedChain>() is { } admission ? MonitorAsync(connection, admission, next) : next(connection);
 
-    private async Task MonitorAsync(ConnectionContext connection, CertificateMonitor.Admission admission, ConnectionDelegate next)
+    private async Task MonitorAsync(ConnectionContext connection, CertificateMonitor.VerifiedChain admission, ConnectionDelegate next)
     {
         _monitor.Add(admission, reason =>
         {
@@ -102,8 +102,8 @@ internal sealed class ServerCertificates
     {
         lock (_lock)
         {
-            _monitored += change;
-            if (_monitored > 0)
+            _monitoredCount += change;
+            if (_monitoredCount > 0)
             {
                 _timer ??= _time.CreateTimer(_ => CheckConnections(), null, CertificateMonitor.Interval, CertificateMonitor.Interval);
                 return;
@@ -136,10 +136,10 @@ internal sealed class ServerCertificates
         {
             try
             {
-                string seen = Look();
-                if (seen != _seen)
+                string fingerprint = FingerprintFiles();
+                if (fingerprint != _fingerprint)
                 {
-                    (_current, _seen) = (Read(), seen);
+                    (_current, _fingerprint) = (Read(), fingerprint);
                     string summary = CertificateChecks.Summarize(_current.Own.TargetCertificate, _current.Trust?.CustomTrustStore);
                     NodeLog.CertificatesReloaded(_logger, _files.CertificateFile, summary);
                 }
@@ -155,14 +155,15 @@ internal sealed class ServerCertificates
         }
     }
 
-    private string Look() => CertificateChecks.Fingerprint(_files.CertificateFile, _files.KeyFile, _files.TrustedRootsFile);
+    private string FingerprintFiles() => CertificateChecks.Fingerprint(_files.CertificateFile, _files.KeyFile, _files.TrustedRootsFile);
 
     private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) Read()
     {
-        (X509Certificate2 own, X509Certificate2Collection intermediates) = CertificateChecks.ReadOwn(_files.CertificateFile, _files.KeyFile);
-        if (own.NotAfter < _time.GetUtcNow())
-            ApiLog.CertificateExpired(_logger, _files.CertificateFile, own.NotAfter.ToUniversalTime());
-        return (SslStreamCertificateContext.Create(own, intermediates, offline: true),
-            _files.TrustedRootsFile is { } roots ? CertificateChecks.Trusting(CertificateChecks.ReadRoots(roots)) : null);
+        (X509Certificate2 serverCertificate, X509Certificate2Collection intermediates) = CertificateChecks.ReadWithKey(
+            _files.CertificateFile, _files.KeyFile);
+        if (serverCertificate.NotAfter < _time.GetUtcNow())
+            ApiLog.CertificateExpired(_logger, _files.CertificateFile, serverCertificate.NotAfter.ToUniversalTime());
+        return (SslStreamCertificateContext.Create(serverCertificate, intermediates, offline: true),
+            _files.TrustedRootsFile is { } roots ? CertificateChecks.CreateTrustPolicy(CertificateChecks.ReadRoots(roots)) : null);
     }
 }

@@ -13,7 +13,7 @@ internal sealed class SharedPort(EndPoint address, ConnectionLimit limit)
     private const byte Handshake = 0x16;
 
     // Kestrel's default keep-alive timeout.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(130);
+    private static readonly TimeSpan FirstBytesTimeout = TimeSpan.FromSeconds(130);
 
     private readonly Dictionary<PortProtocol, ProtocolListener> _protocols = [];
     private IConnectionListener? _listener;
@@ -52,27 +52,27 @@ internal sealed class SharedPort(EndPoint address, ConnectionLimit limit)
     {
         while (await listener.AcceptAsync().ConfigureAwait(false) is { } connection)
         {
-            ConnectionContext? surplus = limit.Admit(connection, this);
-            _ = SortAsync(connection);
-            // This closes the socket immediately. The connection's SortAsync then disposes of it.
-            surplus?.Abort();
+            ConnectionContext? evicted = limit.Admit(connection, this);
+            _ = RouteAsync(connection);
+            // This closes the socket immediately. The connection's RouteAsync then disposes of it.
+            evicted?.Abort();
         }
         foreach (ProtocolListener protocol in _protocols.Values)
             protocol.Complete();
     }
 
     // Runs concurrently with the accept loop, so a client that sends nothing blocks no other client.
-    private async Task SortAsync(ConnectionContext connection)
+    private async Task RouteAsync(ConnectionContext connection)
     {
         try
         {
-            using CancellationTokenSource patience = new(Patience, TimeProvider.System);
-            PortProtocol spoken = await ReadProtocolAsync(connection.Transport.Input, patience.Token).ConfigureAwait(false);
-            limit.Heard(connection);
+            using CancellationTokenSource timeout = new(FirstBytesTimeout, TimeProvider.System);
+            PortProtocol protocol = await ReadProtocolAsync(connection.Transport.Input, timeout.Token).ConfigureAwait(false);
+            limit.MarkActive(connection);
             // If the port does not serve the client's protocol, another protocol's handler rejects the client.
-            ProtocolListener served = _protocols.GetValueOrDefault(spoken)
-                ?? _protocols[spoken == PortProtocol.Tls ? PortProtocol.Http1 : PortProtocol.Tls];
-            await served.HandOverAsync(connection, patience.Token).ConfigureAwait(false);
+            ProtocolListener listener = _protocols.GetValueOrDefault(protocol)
+                ?? _protocols[protocol == PortProtocol.Tls ? PortProtocol.Http1 : PortProtocol.Tls];
+            await listener.EnqueueAsync(connection, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or ChannelClosedException)
         {
@@ -87,10 +87,10 @@ internal sealed class SharedPort(EndPoint address, ConnectionLimit limit)
         while (true)
         {
             ReadResult read = await input.ReadAsync(cancellationToken).ConfigureAwait(false);
-            ReadOnlySequence<byte> seen = read.Buffer;
-            byte[] first = seen.Slice(0, Math.Min(seen.Length, Preface.Length)).ToArray();
+            ReadOnlySequence<byte> buffer = read.Buffer;
+            byte[] first = buffer.Slice(0, Math.Min(buffer.Length, Preface.Length)).ToArray();
             bool isDecided = !Preface.StartsWith(first) || first.Length == Preface.Length || read.IsCompleted;
-            input.AdvanceTo(seen.Start, isDecided ? seen.Start : seen.End);
+            input.AdvanceTo(buffer.Start, isDecided ? buffer.Start : buffer.End);
             if (isDecided)
                 return first is [Handshake, ..] ? PortProtocol.Tls : Preface.SequenceEqual(first) ? PortProtocol.Http2 : PortProtocol.Http1;
         }

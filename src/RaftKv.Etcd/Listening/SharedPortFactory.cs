@@ -30,7 +30,7 @@ internal sealed class SharedPortFactory(IOptions<SocketTransportOptions> options
 
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
-        SharedEndPoint wanted = (SharedEndPoint)endpoint;
-        return wanted.Port.BindAsync(_sockets, wanted.Protocol, cancellationToken);
+        SharedEndPoint shared = (SharedEndPoint)endpoint;
+        return shared.Port.BindAsync(_sockets, shared.Protocol, cancellationToken);
     }
 }

@@ -33,7 +33,7 @@ internal sealed class MemberAlarms(KeyValueStore store, MemberRegistry members)
     }
 
     /// <summary>Raises the NoSpace alarm, so that a client whose write was rejected finds it in the alarm list.</summary>
-    public async Task NoteFullAsync(CancellationToken cancellationToken)
+    public async Task RaiseNoSpaceAsync(CancellationToken cancellationToken)
     {
         if (store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
             return;

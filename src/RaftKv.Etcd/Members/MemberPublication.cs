@@ -10,7 +10,7 @@ namespace RaftKv.Etcd.Members;
 internal sealed class MemberPublication(
     KeyValueStore store, MemberRegistry members, AuthStore users, IOptions<EtcdApiOptions> options, TimeProvider time) : BackgroundService
 {
-    private static readonly TimeSpan Moment = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PublishWaitMax = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
 
@@ -22,7 +22,7 @@ internal sealed class MemberPublication(
     /// <summary>
     /// Whether calls must wait for <see cref="Serving"/>. Without <c>WaitsForCluster</c> calls never wait, because the ports open only after startup.
     /// </summary>
-    public bool HoldsCalls => options.Value.WaitsForCluster && !Serving.IsCompletedSuccessfully;
+    public bool BlocksCalls => options.Value.WaitsForCluster && !Serving.IsCompletedSuccessfully;
 
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -32,7 +32,7 @@ internal sealed class MemberPublication(
     }
 
     /// <summary>Cancels <see cref="Serving"/> when the server stops, which releases the waiting calls.</summary>
-    public void GiveUp() => _serving.TrySetCanceled();
+    public void CancelServing() => _serving.TrySetCanceled();
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -40,17 +40,17 @@ internal sealed class MemberPublication(
         try
         {
             // Until it has caught up, a new member does not know whether authentication is enabled.
-            if (options.Value.WaitsForCluster && !await RepeatAsync(CatchUpAsync, stoppingToken).ConfigureAwait(false))
+            if (options.Value.WaitsForCluster && !await RetryAsync(CatchUpAsync, stoppingToken).ConfigureAwait(false))
                 return;
-            Task publishing = RepeatAsync(PublishAsync, stoppingToken);
+            Task publishing = RetryAsync(PublishAsync, stoppingToken);
             // After the timeout, publishing continues in the background. It may need members that have not started yet.
-            await publishing.WaitAsync(Moment, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await publishing.WaitAsync(PublishWaitMax, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _serving.TrySetResult();
             await publishing.ConfigureAwait(false);
         }
         finally
         {
-            GiveUp();
+            CancelServing();
         }
     }
 
@@ -63,11 +63,11 @@ internal sealed class MemberPublication(
     private async Task PublishAsync(CancellationToken cancellationToken)
     {
         await members.PublishAsync(cancellationToken).ConfigureAwait(false);
-        await users.SealAsync(cancellationToken).ConfigureAwait(false);
+        await users.EnsureSecretAsync(cancellationToken).ConfigureAwait(false);
     }
 
     // Retries a step, because a new cluster accepts records only shortly after its first election. Returns false if the member has stopped.
-    private async Task<bool> RepeatAsync(Func<CancellationToken, Task> step, CancellationToken stoppingToken)
+    private async Task<bool> RetryAsync(Func<CancellationToken, Task> step, CancellationToken stoppingToken)
     {
         for (Backoff backoff = new(PauseMin, PauseMax); !stoppingToken.IsCancellationRequested;)
         {

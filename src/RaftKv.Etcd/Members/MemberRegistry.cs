@@ -19,35 +19,35 @@ internal sealed class MemberRegistry
     private readonly KeyValueStore _store;
     private readonly EtcdApiOptions _options;
     private readonly CachedRecord<MemberList> _record;
-    private readonly MemberList _founding;
+    private readonly MemberList _initialMembers;
     private readonly NodeId _self;
-    private Identity? _own;
+    private Identity? _cachedIdentity;
 
     public MemberRegistry(KeyValueStore store, IOptions<EtcdApiOptions> options)
     {
         (_store, _options, _self) = (store, options.Value, store.Status.NodeId);
         _record = new CachedRecord<MemberList>(store.Records, RecordName, static bytes => MemberList.Parser.ParseFrom(bytes.Span));
-        _founding = new MemberList { ClusterID = _options.ClusterId };
-        _founding.Members.AddRange(_options.Members.Select(Founding));
-        if (_founding.Members.All(member => EtcdIds.Node(member.ID) != _self))
-            _founding.Members.Add(Present(new Member { ID = (ulong)_self.Value }));
+        _initialMembers = new MemberList { ClusterID = _options.ClusterId };
+        _initialMembers.Members.AddRange(_options.Members.Select(ToInitialMember));
+        if (_initialMembers.Members.All(member => EtcdIds.Node(member.ID) != _self))
+            _initialMembers.Members.Add(ApplyLocalAttributes(new Member { ID = (ulong)_self.Value }));
     }
 
-    public ulong ClusterId => Own.Cluster;
+    public ulong ClusterId => LocalIdentity.Cluster;
 
     /// <summary>This member's etcd ID.</summary>
-    public ulong Self => Own.Member;
+    public ulong LocalId => LocalIdentity.Member;
 
     // Every response needs the cluster and member IDs, so they are cached until the record changes.
-    private Identity Own
+    private Identity LocalIdentity
     {
         get
         {
-            MemberList known = Known;
-            Identity? own = Volatile.Read(ref _own);
-            if (own?.Source != known)
-                Volatile.Write(ref _own, own = new Identity(known, known.ClusterID, IdOf(_self)));
-            return own;
+            MemberList list = CurrentList;
+            Identity? local = Volatile.Read(ref _cachedIdentity);
+            if (local?.Source != list)
+                Volatile.Write(ref _cachedIdentity, local = new Identity(list, list.ClusterID, IdOf(_self)));
+            return local;
         }
     }
 
@@ -63,10 +63,10 @@ internal sealed class MemberRegistry
             .Select(member => new EtcdMember { Id = member.ID, PeerUrls = [.. member.PeerURLs] })];
     }
 
-    private MemberList Known => _record.Current ?? _founding;
+    private MemberList CurrentList => _record.Current ?? _initialMembers;
 
     /// <summary>Returns a member's etcd ID.</summary>
-    public ulong IdOf(NodeId node) => Known.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == node)?.ID ?? (ulong)node.Value;
+    public ulong IdOf(NodeId node) => CurrentList.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == node)?.ID ?? (ulong)node.Value;
 
     /// <summary>Finds a member by its etcd ID. Returns null if there is none.</summary>
     public ClusterMember? Find(ulong id) => _store.Members.List().FirstOrDefault(member => IdOf(member.NodeId) == id);
@@ -74,40 +74,40 @@ internal sealed class MemberRegistry
     /// <summary>Lists all members in ascending order of etcd ID.</summary>
     public IReadOnlyList<Member> List()
     {
-        MemberList known = Known;
-        return [.. _store.Members.List().Select(member => Describe(member, known)).OrderBy(member => member.ID)];
+        MemberList list = CurrentList;
+        return [.. _store.Members.List().Select(member => Describe(member, list)).OrderBy(member => member.ID)];
     }
 
     /// <summary>Records this member's name and client URLs, unless the record is already up to date.</summary>
     public Task PublishAsync(CancellationToken cancellationToken) => ChangeAsync(
-        known =>
+        list =>
         {
-            Member? own = known.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == _self);
-            if (own is null)
-                known.Members.Add(Present(new Member { ID = (ulong)_self.Value }));
+            Member? local = list.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == _self);
+            if (local is null)
+                list.Members.Add(ApplyLocalAttributes(new Member { ID = (ulong)_self.Value }));
             else
-                Present(own);
+                ApplyLocalAttributes(local);
         },
         cancellationToken);
 
     /// <summary>Records a member that has been added, or is about to be.</summary>
     public Task AddAsync(Member member, CancellationToken cancellationToken) =>
-        ChangeAsync(known => known.Members.Add(member.Clone()), cancellationToken);
+        ChangeAsync(list => list.Members.Add(member.Clone()), cancellationToken);
 
     /// <summary>Removes a member from the record.</summary>
     public Task RemoveAsync(ulong id, CancellationToken cancellationToken) => ChangeAsync(
-        known =>
+        list =>
         {
-            if (known.Members.FirstOrDefault(member => member.ID == id) is { } gone)
-                known.Members.Remove(gone);
+            if (list.Members.FirstOrDefault(member => member.ID == id) is { } removed)
+                list.Members.Remove(removed);
         },
         cancellationToken);
 
     /// <summary>Records a member's new peer URLs.</summary>
     public Task MoveAsync(ulong id, IEnumerable<string> peerUrls, CancellationToken cancellationToken) => ChangeAsync(
-        known =>
+        list =>
         {
-            if (known.Members.FirstOrDefault(member => member.ID == id) is not { } moved)
+            if (list.Members.FirstOrDefault(member => member.ID == id) is not { } moved)
                 return;
             moved.PeerURLs.Clear();
             moved.PeerURLs.AddRange(peerUrls);
@@ -119,7 +119,7 @@ internal sealed class MemberRegistry
     {
         try
         {
-            return Known.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == node)?.Name ?? "";
+            return CurrentList.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == node)?.Name ?? "";
         }
         catch (RaftKvException)
         {
@@ -131,31 +131,31 @@ internal sealed class MemberRegistry
     private Task ChangeAsync(Action<MemberList> change, CancellationToken cancellationToken) => _record.ChangeAsync(
         bytes =>
         {
-            MemberList known = bytes.IsEmpty ? _founding.Clone() : MemberList.Parser.ParseFrom(bytes.Span);
-            MemberList before = known.Clone();
-            change(known);
-            return known.Equals(before) && !bytes.IsEmpty ? null : known.ToByteArray();
+            MemberList list = bytes.IsEmpty ? _initialMembers.Clone() : MemberList.Parser.ParseFrom(bytes.Span);
+            MemberList before = list.Clone();
+            change(list);
+            return list.Equals(before) && !bytes.IsEmpty ? null : list.ToByteArray();
         },
         cancellationToken);
 
     // Describes an initial member. Members other than this one get no name, so they appear as unstarted until they publish their names.
-    private Member Founding(EtcdMember member)
+    private Member ToInitialMember(EtcdMember member)
     {
-        Member founding = new() { ID = member.Id, PeerURLs = { member.PeerUrls } };
-        return EtcdIds.Node(member.Id) == _self ? Present(founding) : founding;
+        Member initial = new() { ID = member.Id, PeerURLs = { member.PeerUrls } };
+        return EtcdIds.Node(member.Id) == _self ? ApplyLocalAttributes(initial) : initial;
     }
 
-    private Member Present(Member own)
+    private Member ApplyLocalAttributes(Member local)
     {
-        own.Name = _options.Name;
-        own.ClientURLs.Clear();
-        own.ClientURLs.AddRange(_options.ClientUrls);
-        return own;
+        local.Name = _options.Name;
+        local.ClientURLs.Clear();
+        local.ClientURLs.AddRange(_options.ClientUrls);
+        return local;
     }
 
-    private static Member Describe(ClusterMember member, MemberList known)
+    private static Member Describe(ClusterMember member, MemberList list)
     {
-        Member described = known.Members.FirstOrDefault(other => EtcdIds.Node(other.ID) == member.NodeId)?.Clone()
+        Member described = list.Members.FirstOrDefault(other => EtcdIds.Node(other.ID) == member.NodeId)?.Clone()
             ?? new Member { ID = (ulong)member.NodeId.Value };
         described.IsLearner = member.Kind == MemberKind.Learner;
         return described;

@@ -9,13 +9,13 @@ internal static class CallMemory
     /// <summary>A message up to this size fits in the connection's existing buffers, so it needs no reservation.</summary>
     public const int SmallBytes = 16 * 1024;
 
-    private static readonly TimeSpan PatienceMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan WaitTimeoutMax = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// How long a call waits for memory. This is shorter than the client's timeout, so that the client learns that the request did not run.
     /// </summary>
-    public static TimeSpan Patience(HttpContext http) => Patience(GatewayContext.Timeout(http.Request.Headers));
+    public static TimeSpan WaitTimeout(HttpContext http) => WaitTimeout(GatewayContext.Timeout(http.Request.Headers));
 
-    /// <inheritdoc cref="Patience(HttpContext)"/>
-    public static TimeSpan Patience(TimeSpan? timeout) => timeout * 0.75 is { } most && most < PatienceMax ? most : PatienceMax;
+    /// <inheritdoc cref="WaitTimeout(HttpContext)"/>
+    public static TimeSpan WaitTimeout(TimeSpan? timeout) => timeout * 0.75 is { } limit && limit < WaitTimeoutMax ? limit : WaitTimeoutMax;
 }

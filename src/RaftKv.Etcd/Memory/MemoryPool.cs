@@ -16,10 +16,10 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
     // A client counts as stalled after StallMin, plus one second for each BytesPerSecond that it has reserved.
     private const int BytesPerSecond = 4 * 1024 * 1024;
     private static readonly TimeSpan StallMin = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan LookPause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan StallCheckInterval = TimeSpan.FromMilliseconds(200);
 
     private readonly Lock _lock = new();
-    private readonly HashSet<Reservation> _held = [];
+    private readonly HashSet<MemoryReservation> _reservations = [];
     private readonly LinkedList<Waiter> _waiting = new();
     private long _used;
 
@@ -28,14 +28,14 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
     public long BytesUsed => Volatile.Read(ref _used);
 
     /// <summary>Reserves memory without waiting. Returns null if there is not enough, or if other calls are waiting.</summary>
-    public Reservation? TryReserve(long bytes)
+    public MemoryReservation? TryReserve(long bytes)
     {
         lock (_lock)
             return _waiting.Count == 0 && Fits(bytes) ? Add(bytes) : null;
     }
 
     /// <summary>Accounts for memory that is already allocated, even if that exceeds the pool's size.</summary>
-    public Reservation Take(long bytes)
+    public MemoryReservation ForceReserve(long bytes)
     {
         lock (_lock)
             return Add(bytes);
@@ -43,25 +43,25 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
 
     /// <summary>Waits for memory and reserves it.</summary>
     /// <exception cref="Grpc.Core.RpcException">Too many calls are waiting, or the wait timed out.</exception>
-    public async ValueTask<Reservation> ReserveAsync(long bytes, TimeSpan patience, CancellationToken cancellationToken) =>
-        await TryReserveAsync(bytes, patience, cancellationToken).ConfigureAwait(false) ?? throw EtcdStatus.NoMemory.Error();
+    public async ValueTask<MemoryReservation> ReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken) =>
+        await TryReserveAsync(bytes, timeout, cancellationToken).ConfigureAwait(false) ?? throw EtcdStatus.NoMemory.Error();
 
     /// <summary>Waits for memory and reserves it. Returns null if too many calls are waiting, or if the wait times out.</summary>
-    public async ValueTask<Reservation?> TryReserveAsync(long bytes, TimeSpan patience, CancellationToken cancellationToken)
+    public async ValueTask<MemoryReservation?> TryReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
         LinkedListNode<Waiter> waiter;
         lock (_lock)
         {
-            if (TryReserve(bytes) is { } free)
-                return free;
+            if (TryReserve(bytes) is { } immediate)
+                return immediate;
             if (_waiting.Count >= waitingMax)
                 return null;
             waiter = _waiting.AddLast(new Waiter(bytes));
         }
-        Task<Reservation> granted = waiter.Value.Task;
+        Task<MemoryReservation> granted = waiter.Value.Task;
         for (long start = time.GetTimestamp(); ;)
         {
-            await ((Task)granted).WaitAsync(LookPause, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)granted).WaitAsync(StallCheckInterval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             lock (_lock)
             {
                 if (waiter == _waiting.First)
@@ -69,10 +69,10 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
                 // An aborted call may release its memory synchronously, which grants this waiter.
                 if (waiter.List is null)
                     break;
-                if (!cancellationToken.IsCancellationRequested && time.GetElapsedTime(start) < patience)
+                if (!cancellationToken.IsCancellationRequested && time.GetElapsedTime(start) < timeout)
                     continue;
                 _waiting.Remove(waiter);
-                Grant();
+                GrantWaiters();
             }
             cancellationToken.ThrowIfCancellationRequested();
             return null;
@@ -80,41 +80,41 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
         return await granted.ConfigureAwait(false);
     }
 
-    public void Mark(Reservation reservation, Action? abort)
+    public void SetStallHandler(MemoryReservation reservation, Action? abort)
     {
         lock (_lock)
             reservation.Stall = abort is null ? null : (time.GetTimestamp(), abort);
     }
 
-    public void Resize(Reservation reservation, long bytes)
+    public void Resize(MemoryReservation reservation, long bytes)
     {
         lock (_lock)
         {
             (_used, reservation.Bytes) = (_used + bytes - reservation.Bytes, bytes);
-            Grant();
+            GrantWaiters();
         }
     }
 
-    public void Release(Reservation reservation)
+    public void Release(MemoryReservation reservation)
     {
         lock (_lock)
         {
-            if (_held.Remove(reservation))
+            if (_reservations.Remove(reservation))
                 Resize(reservation, 0);
         }
     }
 
     private bool Fits(long bytes) => _used == 0 || _used + bytes <= bytesMax;
 
-    private Reservation Add(long bytes)
+    private MemoryReservation Add(long bytes)
     {
-        Reservation reservation = new(this, bytes);
-        _held.Add(reservation);
+        MemoryReservation reservation = new(this, bytes);
+        _reservations.Add(reservation);
         _used += bytes;
         return reservation;
     }
 
-    private void Grant()
+    private void GrantWaiters()
     {
         while (_waiting.First?.Value is { } first && Fits(first.Bytes))
         {
@@ -126,18 +126,19 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
     // Must run under the lock. After a call ends, Kestrel reuses its context, so a late abort could hit another call.
     private void AbortStalled()
     {
-        foreach (Reservation held in _held.Where(HasStalled).ToArray())
+        foreach (MemoryReservation reservation in _reservations.Where(HasStalled).ToArray())
         {
-            Action? abort = _held.Contains(held) ? held.Stall?.Abort : null;
-            held.Stall = null;
+            Action? abort = _reservations.Contains(reservation) ? reservation.Stall?.Abort : null;
+            reservation.Stall = null;
             abort?.Invoke();
         }
     }
 
-    private bool HasStalled(Reservation held) =>
-        held.Stall is { } stall && time.GetElapsedTime(stall.Since) > StallMin + TimeSpan.FromSeconds((double)held.Bytes / BytesPerSecond);
+    private bool HasStalled(MemoryReservation reservation) =>
+        reservation.Stall is { } stall
+            && time.GetElapsedTime(stall.Since) > StallMin + TimeSpan.FromSeconds((double)reservation.Bytes / BytesPerSecond);
 
-    private sealed class Waiter(long bytes) : TaskCompletionSource<Reservation>(TaskCreationOptions.RunContinuationsAsynchronously)
+    private sealed class Waiter(long bytes) : TaskCompletionSource<MemoryReservation>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public long Bytes => bytes;
     }

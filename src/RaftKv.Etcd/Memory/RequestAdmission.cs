@@ -39,7 +39,7 @@ internal sealed class RequestAdmission
     private const int LeaderCopies = 8;
 
     private const int WindowBytesMin = 64 * 1024;
-    private const int WindowBytesUsual = 768 * 1024;
+    private const int DefaultWindowBytes = 768 * 1024;
 
     private static readonly string RefusalCode = EtcdStatus.NoMemory.StatusCode.ToString("D");
 
@@ -54,7 +54,7 @@ internal sealed class RequestAdmission
         long bytes = store.Memory.RequestBytes;
         _time = time;
         _requestBytesMax = options.Value.RequestBytesMax;
-        WindowBytes = (int)Math.Clamp(bytes / 512, WindowBytesMin, WindowBytesUsual);
+        WindowBytes = (int)Math.Clamp(bytes / 512, WindowBytesMin, DefaultWindowBytes);
         _waitingMax = (int)Math.Min(1024, bytes / WindowBytes);
         Pool = new MemoryPool(bytes, _waitingMax, time);
         (_smallReads, _smallWrites) = (new NonBlockingBudget(bytes / 2), new NonBlockingBudget(bytes / 2));
@@ -66,10 +66,10 @@ internal sealed class RequestAdmission
     public int WindowBytes { get; }
 
     /// <summary>Records that a call's request has arrived completely, so its client no longer counts as stalled.</summary>
-    public static void Received(ServerCallContext context) => context.Http().Features.Get<Reservation>()?.Work();
+    public static void MarkReceived(ServerCallContext context) => context.Http().Features.Get<MemoryReservation>()?.EndClientWait();
 
     /// <summary>Sets the flow control of HTTP/2.</summary>
-    public void Limit(Http2Limits limits)
+    public void ApplyLimits(Http2Limits limits)
     {
         limits.InitialStreamWindowSize = Math.Min(limits.InitialStreamWindowSize, WindowBytes);
         // Waiting streams must not use up the connection's window, or they would block the admitted ones. The factor 2 is needed because Kestrel
@@ -78,25 +78,25 @@ internal sealed class RequestAdmission
     }
 
     /// <summary>Limits the read-ahead of a connection, which provides the backpressure for HTTP/1.1 clients.</summary>
-    public void Limit(SocketTransportOptions sockets)
+    public void ApplyLimits(SocketTransportOptions sockets)
     {
-        if (WindowBytes < WindowBytesUsual && sockets.MaxReadBufferSize > WindowBytes)
+        if (WindowBytes < DefaultWindowBytes && sockets.MaxReadBufferSize > WindowBytes)
             sockets.MaxReadBufferSize = WindowBytes;
     }
 
     /// <summary>Adds admission control to a gRPC endpoint, if it is a KV method or a session write.</summary>
-    public void Guard(EndpointBuilder endpoint)
+    public void AddToEndpoint(EndpointBuilder endpoint)
     {
         if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } call }
             && (path.Contains("etcdserverpb.KV/", StringComparison.Ordinal) || path.EndsWith("raftkvpb.Writes/Write", StringComparison.Ordinal)))
         {
-            NonBlockingBudget small = AllowanceOf(path);
-            endpoint.RequestDelegate = http => ServeGrpcAsync(http, call, small);
+            NonBlockingBudget smallBudget = BudgetFor(path);
+            endpoint.RequestDelegate = http => ServeGrpcAsync(http, call, smallBudget);
         }
     }
 
     /// <summary>Returns the budget for a method's small requests.</summary>
-    public NonBlockingBudget AllowanceOf(string path) => path.Contains("/Range", StringComparison.Ordinal) ? _smallReads : _smallWrites;
+    public NonBlockingBudget BudgetFor(string path) => path.Contains("/Range", StringComparison.Ordinal) ? _smallReads : _smallWrites;
 
     /// <summary>Estimates the memory that a gRPC request of the given size needs.</summary>
     public long CostOf(long bytes) => CallBytes + (GrpcCopies * Math.Min(bytes, _requestBytesMax)) + (LeaderCopies * Math.Min(bytes, WindowBytesMin));
@@ -104,50 +104,50 @@ internal sealed class RequestAdmission
     /// <summary>Waits for the memory to read a JSON request.</summary>
     /// <returns>The reservation, or null for a small request.</returns>
     /// <exception cref="RpcException">No memory became available in time.</exception>
-    public async ValueTask<Reservation?> AdmitJsonAsync(HttpContext http, CancellationToken cancellationToken)
+    public async ValueTask<MemoryReservation?> AdmitJsonAsync(HttpContext http, CancellationToken cancellationToken)
     {
         long bytes = http.Request.ContentLength ?? await PeekAsync(http, JsonLength, cancellationToken).ConfigureAwait(false) ?? 0;
         if (bytes <= CallMemory.SmallBytes)
             return null;
         long cost = JsonCopies * Math.Min(bytes, 2L * _requestBytesMax);
-        return await TryReserveAsync(http, cost, CallMemory.Patience(http), cancellationToken).ConfigureAwait(false)
+        return await TryReserveAsync(http, cost, CallMemory.WaitTimeout(http), cancellationToken).ConfigureAwait(false)
             ?? throw EtcdStatus.NoMemory.Error();
     }
 
-    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate call, NonBlockingBudget small)
+    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate call, NonBlockingBudget smallBudget)
     {
-        Reservation? held = null;
+        MemoryReservation? reservation = null;
         long cost;
-        using CallDeadline deadline = new(http, _time);
+        using GrpcDeadline deadline = new(http, _time);
         try
         {
             long bytes = await PeekAsync(http, MessageLength, deadline.ReadToken).ConfigureAwait(false) ?? 0;
             cost = CostOf(bytes);
-            if (bytes > CallMemory.SmallBytes || !small.TryTake(cost))
+            if (bytes > CallMemory.SmallBytes || !smallBudget.TryTake(cost))
             {
-                held = await TryReserveAsync(http, cost, CallMemory.Patience(deadline.Remaining), deadline.CallToken).ConfigureAwait(false);
-                if (held is null)
+                reservation = await TryReserveAsync(http, cost, CallMemory.WaitTimeout(deadline.Remaining), deadline.CallToken).ConfigureAwait(false);
+                if (reservation is null)
                 {
                     await RefuseAsync(http, bytes, deadline.ReadToken).ConfigureAwait(false);
                     return;
                 }
             }
         }
-        catch (Exception unread) when (unread is OperationCanceledException or IOException)
+        catch (Exception error) when (error is OperationCanceledException or IOException)
         {
-            deadline.EndUnread();
+            deadline.FailUnreadRequest();
             return;
         }
         try
         {
-            if (deadline.TryHandOver())
+            if (deadline.TryPropagate())
                 await call(http).ConfigureAwait(false);
         }
         finally
         {
-            if (held is null)
-                small.Return(cost);
-            held?.Dispose();
+            if (reservation is null)
+                smallBudget.Return(cost);
+            reservation?.Dispose();
         }
     }
 
@@ -157,10 +157,10 @@ internal sealed class RequestAdmission
         // Drain a body that fits in the window, since the client is sending it anyway. If the response precedes the end of the request, Kestrel keeps
         // the stream for five seconds, and scans all such streams after each read.
         PipeReader body = http.Request.BodyReader;
-        for (long left = bytes <= WindowBytes ? GrpcHeaderBytes + bytes : -1; left >= 0;)
+        for (long remaining = bytes <= WindowBytes ? GrpcHeaderBytes + bytes : -1; remaining >= 0;)
         {
             ReadResult read = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
-            left = read.IsCompleted || read.IsCanceled ? -1 : left - read.Buffer.Length;
+            remaining = read.IsCompleted || read.IsCanceled ? -1 : remaining - read.Buffer.Length;
             body.AdvanceTo(read.Buffer.End);
         }
         http.Response.ContentType = "application/grpc";
@@ -168,12 +168,12 @@ internal sealed class RequestAdmission
         http.Response.Headers.GrpcMessage = EtcdStatus.NoMemory.Detail;
     }
 
-    private async ValueTask<Reservation?> TryReserveAsync(HttpContext http, long bytes, TimeSpan patience, CancellationToken cancellationToken)
+    private async ValueTask<MemoryReservation?> TryReserveAsync(HttpContext http, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        Reservation? held = await Pool.TryReserveAsync(bytes, patience, cancellationToken).ConfigureAwait(false);
-        held?.AwaitClient(http.Abort);
-        http.Features.Set(held);
-        return held;
+        MemoryReservation? reservation = await Pool.TryReserveAsync(bytes, timeout, cancellationToken).ConfigureAwait(false);
+        reservation?.BeginClientWait(http.Abort);
+        http.Features.Set(reservation);
+        return reservation;
     }
 
     // Peeks at the body until its length is known. Returns null if the body ends first. A disconnect also ends the wait.
@@ -183,19 +183,19 @@ internal sealed class RequestAdmission
         while (true)
         {
             ReadResult read = await body.ReadAsync(token).ConfigureAwait(false);
-            long? seen = null;
+            long? length = null;
             try
             {
-                seen = lengthOf(read.Buffer);
+                length = lengthOf(read.Buffer);
             }
             finally
             {
                 // Leave some bytes unexamined, so that the next read returns immediately.
-                long examined = seen is null ? read.Buffer.Length : Math.Min(GrpcHeaderBytes, read.Buffer.Length) - 1;
+                long examined = length is null ? read.Buffer.Length : Math.Min(GrpcHeaderBytes, read.Buffer.Length) - 1;
                 body.AdvanceTo(read.Buffer.Start, read.Buffer.GetPosition(examined));
             }
-            if (seen is not null || read.IsCompleted || read.IsCanceled)
-                return seen;
+            if (length is not null || read.IsCompleted || read.IsCanceled)
+                return length;
         }
     }
 

@@ -19,14 +19,16 @@ internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
     private const int JsonCopies = 10;
 
     private const int PairBytes = 64;
-    private const long AmpleBytes = 512L * 1024 * 1024;
+    private const long ConcurrentSortBytesMin = 512L * 1024 * 1024;
 
-    private readonly MemoryPool? _sorting = store.Memory.AnswerBytes < AmpleBytes ? new(store.Memory.AnswerBytes, int.MaxValue, time) : null;
+    private readonly MemoryPool? _sortPool = store.Memory.AnswerBytes < ConcurrentSortBytesMin
+        ? new(store.Memory.AnswerBytes, int.MaxValue, time)
+        : null;
 
     public MemoryPool Pool { get; } = new(store.Memory.AnswerBytes, waitingMax: int.MaxValue, time);
 
     /// <summary>How much may be read without a reservation.</summary>
-    public int UnaskedBytes => (int)Math.Clamp(Pool.BytesMax / 64, 64 * 1024, 4 * 1024 * 1024);
+    public int UnreservedBytesMax => (int)Math.Clamp(Pool.BytesMax / 64, 64 * 1024, 4 * 1024 * 1024);
 
     /// <summary>Estimates the memory needed to send key-value pairs of the given size.</summary>
     public static long Cost(ServerCallContext context, long bytes) => bytes * (context is GatewayContext ? JsonCopies : GrpcCopies);
@@ -40,71 +42,71 @@ internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
 
     /// <summary>Reserves memory for a response until its call ends, without waiting.</summary>
     /// <returns>False if the pool has no room.</returns>
-    public bool TryHold(ServerCallContext context, long bytes)
+    public bool TryReserve(ServerCallContext context, long bytes)
     {
         if (bytes <= CallMemory.SmallBytes)
             return true;
-        if (Pool.TryReserve(Cost(context, bytes)) is not { } held)
+        if (Pool.TryReserve(Cost(context, bytes)) is not { } reservation)
             return false;
-        Keep(context, held);
+        AttachToCall(context, reservation);
         return true;
     }
 
     /// <summary>
     /// Accounts for a write's response until its call ends. This may exceed the pool's size, because the response cannot be read again.
     /// </summary>
-    public void Hold(ServerCallContext context, OperationResult result)
+    public void ForceReserve(ServerCallContext context, OperationResult result)
     {
         if (Bytes(result) is > CallMemory.SmallBytes and long bytes)
-            Keep(context, Pool.Take(Cost(context, bytes)));
+            AttachToCall(context, Pool.ForceReserve(Cost(context, bytes)));
     }
 
     /// <summary>Waits for the memory to send key-value pairs of the given size.</summary>
     /// <exception cref="RpcException">The wait timed out.</exception>
-    public ValueTask<Reservation> ReserveAsync(ServerCallContext context, long bytes) =>
-        Pool.ReserveAsync(Cost(context, bytes), CallMemory.Patience(context.Http()), context.CancellationToken);
+    public ValueTask<MemoryReservation> ReserveAsync(ServerCallContext context, long bytes) =>
+        Pool.ReserveAsync(Cost(context, bytes), CallMemory.WaitTimeout(context.Http()), context.CancellationToken);
 
     /// <summary>
     /// If memory is limited, makes snapshots and hashes run one at a time, by reserving all of a second pool that has the size of the response pool.
     /// Otherwise returns null immediately.
     /// </summary>
     /// <exception cref="RpcException">The wait timed out.</exception>
-    public async ValueTask<Reservation?> ReserveSortingAsync(ServerCallContext context) => _sorting is null
+    public async ValueTask<MemoryReservation?> ReserveSortingAsync(ServerCallContext context) => _sortPool is null
         ? null
-        : await _sorting.ReserveAsync(_sorting.BytesMax, CallMemory.Patience(context.Http()), context.CancellationToken).ConfigureAwait(false);
+        : await _sortPool.ReserveAsync(_sortPool.BytesMax, CallMemory.WaitTimeout(context.Http()), context.CancellationToken).ConfigureAwait(false);
 
     /// <summary>Runs a read-only transaction, whose whole response is built in memory.</summary>
     /// <exception cref="RpcException">No memory became available in time, or the response is larger than the pool.</exception>
     public async ValueTask<TransactionResult> ReadAsync(ServerCallContext context, Transaction transaction, bool serializable)
     {
         CancellationToken token = context.CancellationToken;
-        TransactionResult? result = await store.TryReadAsync(transaction, serializable, UnaskedBytes, token).ConfigureAwait(false);
-        if (result is not null && TryHold(context, Bytes(result)))
+        TransactionResult? result = await store.TryReadAsync(transaction, serializable, UnreservedBytesMax, token).ConfigureAwait(false);
+        if (result is not null && TryReserve(context, Bytes(result)))
             return result;
-        long most = Pool.BytesMax / Cost(context, 1);
-        long bytes = result is null ? 4L * UnaskedBytes : Bytes(result);
+        long limit = Pool.BytesMax / Cost(context, 1);
+        long bytes = result is null ? 4L * UnreservedBytesMax : Bytes(result);
         for (result = null; ; bytes *= 4)
         {
-            Reservation held = await ReserveAsync(context, Math.Min(bytes, most)).ConfigureAwait(false);
-            context.Http().Response.RegisterForDispose(held);
+            MemoryReservation reservation = await ReserveAsync(context, Math.Min(bytes, limit)).ConfigureAwait(false);
+            context.Http().Response.RegisterForDispose(reservation);
             // The first attempt has already passed the read barrier, if one was needed.
-            result = await store.TryReadAsync(transaction, serializable: true, Math.Min(bytes, most), token).ConfigureAwait(false);
-            held.Resize(result is null ? 0 : Cost(context, Bytes(result)));
+            result = await store.TryReadAsync(transaction, serializable: true, Math.Min(bytes, limit), token).ConfigureAwait(false);
+            reservation.Resize(result is null ? 0 : Cost(context, Bytes(result)));
             if (result is not null)
             {
-                held.AwaitClient(context.Http().Abort);
+                reservation.BeginClientWait(context.Http().Abort);
                 return result;
             }
-            if (bytes >= most)
-                throw EtcdStatus.AnswerTooLarge(most);
+            if (bytes >= limit)
+                throw EtcdStatus.ResponseTooLarge(limit);
         }
     }
 
-    private static void Keep(ServerCallContext context, Reservation held)
+    private static void AttachToCall(ServerCallContext context, MemoryReservation reservation)
     {
         HttpContext http = context.Http();
-        http.Response.RegisterForDispose(held);
-        held.AwaitClient(http.Abort);
+        http.Response.RegisterForDispose(reservation);
+        reservation.BeginClientWait(http.Abort);
     }
 
     private static long Bytes(OperationResult result) => result switch

@@ -10,24 +10,24 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>The Auth service, which manages users, roles and permissions.</summary>
-internal sealed class AuthService(AuthStore auth, SignIn signIn, Headers headers, IOptions<EtcdApiOptions> options) : Auth.AuthBase
+internal sealed class AuthService(AuthStore auth, SignIn signIn, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options) : Auth.AuthBase
 {
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context)
     {
         await auth.ChangeAsync(AuthChanges.Enable, context.CancellationToken).ConfigureAwait(false);
-        return new AuthEnableResponse { Header = headers.Now() };
+        return new AuthEnableResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context)
     {
         await auth.ChangeAsync(AuthChanges.Disable, context.CancellationToken).ConfigureAwait(false);
-        return new AuthDisableResponse { Header = headers.Now() };
+        return new AuthDisableResponse { Header = headers.Current() };
     }
 
     public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context) =>
         Task.FromResult(new AuthStatusResponse
         {
-            Header = headers.Now(),
+            Header = headers.Current(),
             Enabled = auth.Current.Enabled,
             AuthRevision = auth.Current.Revision,
         });
@@ -35,7 +35,7 @@ internal sealed class AuthService(AuthStore auth, SignIn signIn, Headers headers
     public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
     {
         string token = await signIn.IssueAsync(request.Name, request.Password, context.CancellationToken).ConfigureAwait(false);
-        return new AuthenticateResponse { Header = headers.Now(), Token = token };
+        return new AuthenticateResponse { Header = headers.Current(), Token = token };
     }
 
     public override async Task<AuthUserAddResponse> UserAdd(AuthUserAddRequest request, ServerCallContext context)
@@ -45,22 +45,22 @@ internal sealed class AuthService(AuthStore auth, SignIn signIn, Headers headers
         bool hasPassword = request.Options?.NoPassword != true;
         ByteString? password = hasPassword ? await HashAsync(request.Password, request.HashedPassword).ConfigureAwait(false) : null;
         await AlterAsync(data => AuthChanges.AddUser(data, request.Name, password), context).ConfigureAwait(false);
-        return new AuthUserAddResponse { Header = headers.Now() };
+        return new AuthUserAddResponse { Header = headers.Current() };
     }
 
     public override Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context)
     {
         User user = AuthStore.FindUser(auth.Current, request.Name) ?? throw EtcdStatus.UserNotFound.Error();
-        return Task.FromResult(new AuthUserGetResponse { Header = headers.Now(), Roles = { user.Roles } });
+        return Task.FromResult(new AuthUserGetResponse { Header = headers.Current(), Roles = { user.Roles } });
     }
 
     public override Task<AuthUserListResponse> UserList(AuthUserListRequest request, ServerCallContext context) =>
-        Task.FromResult(new AuthUserListResponse { Header = headers.Now(), Users = { Names(auth.Current.Users.Select(user => user.Name)) } });
+        Task.FromResult(new AuthUserListResponse { Header = headers.Current(), Users = { Names(auth.Current.Users.Select(user => user.Name)) } });
 
     public override async Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context)
     {
         await AlterAsync(data => AuthChanges.DeleteUser(data, request.Name), context).ConfigureAwait(false);
-        return new AuthUserDeleteResponse { Header = headers.Now() };
+        return new AuthUserDeleteResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthUserChangePasswordResponse> UserChangePassword(
@@ -68,19 +68,19 @@ internal sealed class AuthService(AuthStore auth, SignIn signIn, Headers headers
     {
         ByteString password = await HashAsync(request.Password, request.HashedPassword).ConfigureAwait(false);
         await AlterAsync(data => AuthChanges.ChangePassword(data, request.Name, password), context).ConfigureAwait(false);
-        return new AuthUserChangePasswordResponse { Header = headers.Now() };
+        return new AuthUserChangePasswordResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthUserGrantRoleResponse> UserGrantRole(AuthUserGrantRoleRequest request, ServerCallContext context)
     {
         await AlterAsync(data => AuthChanges.GrantRole(data, request.User, request.Role), context).ConfigureAwait(false);
-        return new AuthUserGrantRoleResponse { Header = headers.Now() };
+        return new AuthUserGrantRoleResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthUserRevokeRoleResponse> UserRevokeRole(AuthUserRevokeRoleRequest request, ServerCallContext context)
     {
         await AlterAsync(data => AuthChanges.RevokeRole(data, request.Name, request.Role), context).ConfigureAwait(false);
-        return new AuthUserRevokeRoleResponse { Header = headers.Now() };
+        return new AuthUserRevokeRoleResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthRoleAddResponse> RoleAdd(AuthRoleAddRequest request, ServerCallContext context)
@@ -88,39 +88,39 @@ internal sealed class AuthService(AuthStore auth, SignIn signIn, Headers headers
         if (request.Name.Length == 0)
             throw EtcdStatus.RoleEmpty.Error();
         await AlterAsync(data => AuthChanges.AddRole(data, request.Name), context).ConfigureAwait(false);
-        return new AuthRoleAddResponse { Header = headers.Now() };
+        return new AuthRoleAddResponse { Header = headers.Current() };
     }
 
     public override Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
         Role role = AuthStore.FindRole(auth.Current, request.Role) ?? throw EtcdStatus.RoleNotFound.Error();
-        return Task.FromResult(new AuthRoleGetResponse { Header = headers.Now(), Perm = { role.KeyPermission } });
+        return Task.FromResult(new AuthRoleGetResponse { Header = headers.Current(), Perm = { role.KeyPermission } });
     }
 
     public override Task<AuthRoleListResponse> RoleList(AuthRoleListRequest request, ServerCallContext context) =>
-        Task.FromResult(new AuthRoleListResponse { Header = headers.Now(), Roles = { Names(auth.Current.Roles.Select(role => role.Name)) } });
+        Task.FromResult(new AuthRoleListResponse { Header = headers.Current(), Roles = { Names(auth.Current.Roles.Select(role => role.Name)) } });
 
     public override async Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, ServerCallContext context)
     {
         await AlterAsync(data => AuthChanges.DeleteRole(data, request.Role), context).ConfigureAwait(false);
-        return new AuthRoleDeleteResponse { Header = headers.Now() };
+        return new AuthRoleDeleteResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(
         AuthRoleGrantPermissionRequest request, ServerCallContext context)
     {
         Permission granted = request.Perm ?? throw EtcdStatus.PermissionMissing.Error();
-        if (!Permissions.IsRange(granted.Key, granted.RangeEnd))
+        if (!Permissions.IsValidRange(granted.Key, granted.RangeEnd))
             throw EtcdStatus.InvalidAuthManagement.Error();
         await AlterAsync(data => AuthChanges.GrantPermission(data, request.Name, granted), context).ConfigureAwait(false);
-        return new AuthRoleGrantPermissionResponse { Header = headers.Now() };
+        return new AuthRoleGrantPermissionResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(
         AuthRoleRevokePermissionRequest request, ServerCallContext context)
     {
         await AlterAsync(data => AuthChanges.RevokePermission(data, request.Role, request.Key, request.RangeEnd), context).ConfigureAwait(false);
-        return new AuthRoleRevokePermissionResponse { Header = headers.Now() };
+        return new AuthRoleRevokePermissionResponse { Header = headers.Current() };
     }
 
     private Task AlterAsync(Action<AuthData> change, ServerCallContext context) =>

@@ -12,14 +12,15 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Cluster service, which lists and changes the members.</summary>
 internal sealed class ClusterService(
-    KeyValueStore store, MemberRegistry members, Headers headers, IOptions<EtcdApiOptions> options, TimeProvider time) : Cluster.ClusterBase
+    KeyValueStore store, MemberRegistry members, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options, TimeProvider time)
+        : Cluster.ClusterBase
 {
-    private const int LooksMax = 50;
+    private const int PollsMax = 50;
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     public override Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context) =>
-        Task.FromResult(new MemberListResponse { Header = headers.At(0), Members = { members.List() } });
+        Task.FromResult(new MemberListResponse { Header = headers.ForRevision(0), Members = { members.List() } });
 
     /// <summary>
     /// Adds a member. A future voter starts as a learner and is promoted when it has caught up. Adding it therefore cannot cost the quorum, and needs
@@ -29,12 +30,12 @@ internal sealed class ClusterService(
     {
         CancellationToken token = context.CancellationToken;
         EndPoint address = Address(request.PeerURLs);
-        IReadOnlyList<Member> present = members.List();
-        RequireUnused(request.PeerURLs, present);
-        if (request.IsLearner && present.Count(member => member.IsLearner) >= options.Value.LearnersMax)
+        IReadOnlyList<Member> existing = members.List();
+        RequireUnused(request.PeerURLs, existing);
+        if (request.IsLearner && existing.Count(member => member.IsLearner) >= options.Value.LearnersMax)
             throw EtcdStatus.TooManyLearners.Error();
         ulong id = EtcdIds.Member(request.PeerURLs, "", time.GetUtcNow());
-        if (present.Any(member => member.ID == id))
+        if (existing.Any(member => member.ID == id))
             throw EtcdStatus.MemberExists.Error();
         Member added = new() { ID = id, PeerURLs = { request.PeerURLs }, IsLearner = request.IsLearner };
         await members.AddAsync(new Member { ID = id, PeerURLs = { request.PeerURLs } }, token).ConfigureAwait(false);
@@ -53,21 +54,26 @@ internal sealed class ClusterService(
         }
         // A member that forwarded the change to the leader may not list the new member yet.
         IEnumerable<Member> others = members.List().Where(member => member.ID != id);
-        return new MemberAddResponse { Header = headers.At(0), Member = added, Members = { others.Append(added).OrderBy(member => member.ID) } };
+        return new MemberAddResponse
+        {
+            Header = headers.ForRevision(0),
+            Member = added,
+            Members = { others.Append(added).OrderBy(member => member.ID) },
+        };
     }
 
     public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
     {
         ClusterMember removed = members.Find(request.ID) ?? throw EtcdStatus.MemberNotFound.Error();
         if (options.Value.ChecksReconfiguration && removed.Kind == MemberKind.Voter)
-            RequireMajorityWithout(request.ID);
+            RequireQuorumWithout(request.ID);
         await ChangeAsync(
             options.Value.ChecksReconfiguration ? MembershipChange.Remove(removed.NodeId) : MembershipChange.Remove(removed.NodeId).Force(),
             list => removed.NodeId == store.Status.NodeId || list.All(member => member.NodeId != removed.NodeId),
             context.CancellationToken).ConfigureAwait(false);
         if (removed.NodeId != store.Status.NodeId)
             await members.RemoveAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
-        return new MemberRemoveResponse { Header = headers.At(0), Members = { members.List().Where(member => member.ID != request.ID) } };
+        return new MemberRemoveResponse { Header = headers.ForRevision(0), Members = { members.List().Where(member => member.ID != request.ID) } };
     }
 
     public override async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context)
@@ -77,7 +83,7 @@ internal sealed class ClusterService(
         RequireUnused(request.PeerURLs, members.List().Where(member => member.ID != request.ID));
         await ChangeAsync(MembershipChange.Move(moved.NodeId, address), static _ => true, context.CancellationToken).ConfigureAwait(false);
         await members.MoveAsync(request.ID, request.PeerURLs, context.CancellationToken).ConfigureAwait(false);
-        return new MemberUpdateResponse { Header = headers.At(0), Members = { members.List() } };
+        return new MemberUpdateResponse { Header = headers.ForRevision(0), Members = { members.List() } };
     }
 
     public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
@@ -89,17 +95,17 @@ internal sealed class ClusterService(
             MembershipChange.PromoteIfCaughtUp(learner.NodeId),
             list => list.Any(member => member.NodeId == learner.NodeId && member.Kind != MemberKind.Learner),
             context.CancellationToken).ConfigureAwait(false);
-        return new MemberPromoteResponse { Header = headers.At(0), Members = { members.List() } };
+        return new MemberPromoteResponse { Header = headers.ForRevision(0), Members = { members.List() } };
     }
 
     // Also waits briefly until the local member list shows the change, because the client's next request may depend on it.
-    private async Task ChangeAsync(MembershipChange change, Func<IReadOnlyList<ClusterMember>, bool> isSeen, CancellationToken cancellationToken)
+    private async Task ChangeAsync(MembershipChange change, Func<IReadOnlyList<ClusterMember>, bool> isApplied, CancellationToken cancellationToken)
     {
         try
         {
             await store.Members.ChangeAsync(change, cancellationToken).ConfigureAwait(false);
-            for (int looks = 0; looks < LooksMax && !isSeen(store.Members.List()); looks++)
-                await Task.Delay(LookInterval, time, cancellationToken).ConfigureAwait(false);
+            for (int polls = 0; polls < PollsMax && !isApplied(store.Members.List()); polls++)
+                await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
         }
         catch (RaftKvException e) when (e.Error is RaftKvError.MembershipRefused)
         {
@@ -116,10 +122,10 @@ internal sealed class ClusterService(
     }
 
     // Checks that the started voters still form a quorum after the given member is removed.
-    private void RequireMajorityWithout(ulong id)
+    private void RequireQuorumWithout(ulong id)
     {
-        Member[] left = [.. members.List().Where(member => member.ID != id && !member.IsLearner)];
-        if (left.Count(member => member.Name.Length > 0) < (left.Length / 2) + 1)
+        Member[] remaining = [.. members.List().Where(member => member.ID != id && !member.IsLearner)];
+        if (remaining.Count(member => member.Name.Length > 0) < (remaining.Length / 2) + 1)
             throw EtcdStatus.NotEnoughStarted.Error();
     }
 

@@ -10,20 +10,21 @@ using RaftKv.Watch;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>The Election service, which runs elections on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
-internal sealed class ElectionService(KeyValueStore store, ElectionKeys contenders, Headers headers, EndlessStreams streams) : Election.ElectionBase
+internal sealed class ElectionService(KeyValueStore store, ElectionKeys contenders, ResponseHeaderFactory headers, LongLivedStreams streams)
+    : Election.ElectionBase
 {
     public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
-        Contender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, request.Value.Memory, context.CancellationToken)
+        LockContender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, request.Value.Memory, context.CancellationToken)
             .ConfigureAwait(false);
         LeaderKey key = new()
         {
             Name = request.Name,
-            Key = Conversions.Bytes(contender.Key),
+            Key = WireConverter.Bytes(contender.Key),
             Rev = contender.CreateRevision,
             Lease = contender.Lease,
         };
-        if (contender.Before is { } before && !before.Value.Span.SequenceEqual(request.Value.Span))
+        if (contender.ExistingKey is { } existing && !existing.Value.Span.SequenceEqual(request.Value.Span))
             await ProclaimAsync(key, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
         try
         {
@@ -35,39 +36,39 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
             await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
             throw;
         }
-        return new CampaignResponse { Header = headers.At(contender.Revision), Leader = key };
+        return new CampaignResponse { Header = headers.ForRevision(contender.Revision), Leader = key };
     });
 
     public override Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
         LeaderKey leader = request.Leader ?? throw EtcdStatus.LeaderNotProvided.Error();
         long revision = await ProclaimAsync(leader, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
-        return new ProclaimResponse { Header = headers.At(revision) };
+        return new ProclaimResponse { Header = headers.ForRevision(revision) };
     });
 
     public override Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
         (KeyValue? leader, long revision) = await contenders.FindHolderAsync(request.Name.Memory, context.CancellationToken).ConfigureAwait(false);
         return leader is null
-            ? throw EtcdStatus.NobodyElected.Error()
-            : new LeaderResponse { Header = headers.At(revision), Kv = Conversions.Pair(leader) };
+            ? throw EtcdStatus.ElectionNoLeader.Error()
+            : new LeaderResponse { Header = headers.ForRevision(revision), Kv = WireConverter.Pair(leader) };
     });
 
     public override Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream, ServerCallContext context) =>
         streams.RunAsync(context, token => UnknownCodeErrors.RunAsync(async () =>
         {
-            long told = 0;
+            long sentRevision = 0;
             while (true)
             {
                 (KeyValue? leader, long revision) = await contenders.FindHolderAsync(request.Name.Memory, token).ConfigureAwait(false);
-                if (leader is not null && leader.ModRevision != told)
+                if (leader is not null && leader.ModRevision != sentRevision)
                 {
-                    told = leader.ModRevision;
+                    sentRevision = leader.ModRevision;
                     await responseStream.WriteAsync(
-                        new LeaderResponse { Header = headers.At(revision), Kv = Conversions.Pair(leader) }, token).ConfigureAwait(false);
+                        new LeaderResponse { Header = headers.ForRevision(revision), Kv = WireConverter.Pair(leader) }, token).ConfigureAwait(false);
                 }
                 // Watch the leader's key. While there is no leader, watch the keys of all candidates.
-                KeyRange watched = leader is null ? ElectionKeys.Under(request.Name.Memory) : KeyRange.Single(leader.Key);
+                KeyRange watched = leader is null ? ElectionKeys.KeysUnder(request.Name.Memory) : KeyRange.Single(leader.Key);
                 WatchOptions next = new() { FromRevision = revision + 1 };
                 await foreach (WatchBatch _ in store.WatchAsync(watched, next, token).ConfigureAwait(false))
                     break;
@@ -81,7 +82,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
         TransactionResult result = await store.TransactAsync(
             Transaction.When(Compare.CreateRevision(key).Equal(leader.Rev)).Then(Operation.Delete(key)), context.CancellationToken)
             .ConfigureAwait(false);
-        return new ResignResponse { Header = headers.At(result.Revision) };
+        return new ResignResponse { Header = headers.ForRevision(result.Revision) };
     });
 
     private async Task<long> ProclaimAsync(LeaderKey leader, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
@@ -91,6 +92,6 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
             Transaction.When(Compare.CreateRevision(KeyRange.Single(leader.Key.Memory)).Equal(leader.Rev))
                 .Then(Operation.Put(leader.Key.Memory, value, options)),
             cancellationToken).ConfigureAwait(false);
-        return result.Succeeded ? result.Revision : throw EtcdStatus.NotElected.Error();
+        return result.Succeeded ? result.Revision : throw EtcdStatus.ElectionNotLeader.Error();
     }
 }

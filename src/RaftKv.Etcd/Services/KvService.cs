@@ -13,27 +13,28 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The KV service, which reads and writes keys.</summary>
 internal sealed class KvService(
-    KeyValueStore store, Headers headers, ResponseMemory memory, EtcdMetrics metrics, IOptions<EtcdApiOptions> api, TimeProvider time) : KV.KVBase
+    KeyValueStore store, ResponseHeaderFactory headers, ResponseMemory memory, EtcdMetrics metrics, IOptions<EtcdApiOptions> api, TimeProvider time)
+        : KV.KVBase
 {
     // The largest range that is sent in one piece. A larger range is read again and streamed, so this bounds the wasted read.
-    private const int WholeBytesMax = 128 * 1024;
+    private const int BufferedBytesMax = 128 * 1024;
 
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {
         if (request.Key.IsEmpty)
             throw EtcdStatus.KeyNotProvided.Error();
-        KeyRange range = Conversions.Range(request.Key, request.RangeEnd);
+        KeyRange range = WireConverter.Range(request.Key, request.RangeEnd);
         RangeOptions options = TransactionReader.Options(request);
         if (options is not { SortBy: SortBy.Key, Descending: false })
         {
             TransactionResult sorted = await memory.ReadAsync(context, Transaction.Always(Operation.Range(range, options)), options.Serializable)
                 .ConfigureAwait(false);
-            return Conversions.Range((RangeResult)sorted.Results[0], headers.At(sorted.Revision), HidesLeases(request));
+            return WireConverter.Range((RangeResult)sorted.Results[0], headers.ForRevision(sorted.Revision), HidesLeases(request));
         }
         using RangeReader reader = await store.OpenRangeAsync(range, options, context.CancellationToken).ConfigureAwait(false);
-        if (TryReadWhole(reader, context) is { } found)
-            return Conversions.Range(found, headers.At(found.Revision), HidesLeases(request));
-        LargeRange large = new(reader, headers.At(reader.Revision), HidesLeases(request), context);
+        if (TryReadBuffered(reader, context) is { } found)
+            return WireConverter.Range(found, headers.ForRevision(found.Revision), HidesLeases(request));
+        LargeRangeWriter large = new(reader, headers.ForRevision(reader.Revision), HidesLeases(request), context);
         metrics.Calls.SentBytes.Add(await large.SendAsync(memory, time).ConfigureAwait(false));
         return new RangeResponse();
     }
@@ -43,31 +44,32 @@ internal sealed class KvService(
         if (request.Key.IsEmpty)
             throw EtcdStatus.KeyNotProvided.Error();
         RangeOptions options = TransactionReader.Options(request);
-        RangeChunks.Check(request);
-        using Reservation held = await memory.ReserveAsync(context, RangeChunks.ChunkBytes).ConfigureAwait(false);
-        (RangeResponse last, long revision) = await new RangeChunks(store, SendAsync, HidesLeases(request))
-            .SendAsync(Conversions.Range(request.Key, request.RangeEnd), options, context.CancellationToken).ConfigureAwait(false);
-        last.Header = headers.At(revision);
+        RangeChunkSender.Check(request);
+        using MemoryReservation reservation = await memory.ReserveAsync(context, RangeChunkSender.ChunkBytes).ConfigureAwait(false);
+        (RangeResponse last, long revision) = await new RangeChunkSender(store, SendAsync, HidesLeases(request))
+            .SendAsync(WireConverter.Range(request.Key, request.RangeEnd), options, context.CancellationToken).ConfigureAwait(false);
+        last.Header = headers.ForRevision(revision);
         await SendAsync(last).ConfigureAwait(false);
 
         async Task SendAsync(RangeResponse chunk)
         {
             // Adjust the reservation, because a single pair may be larger than a chunk.
-            held.Resize(ResponseMemory.Cost(context, Math.Max(RangeChunks.ChunkBytes, chunk.Kvs.Sum(pair => pair.Key.Length + pair.Value.Length))));
-            held.AwaitClient(context.Http().Abort);
+            reservation.Resize(
+                ResponseMemory.Cost(context, Math.Max(RangeChunkSender.ChunkBytes, chunk.Kvs.Sum(pair => pair.Key.Length + pair.Value.Length))));
+            reservation.BeginClientWait(context.Http().Abort);
             await responseStream.WriteAsync(new RangeStreamResponse { RangeResponse = chunk }, context.CancellationToken).ConfigureAwait(false);
-            held.Work();
+            reservation.EndClientWait();
         }
     }
 
     public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
     {
         PutOptions options = TransactionReader.Options(request);
-        PutResult done = context is WriteContext once
-            ? await WriteOnceAsync<PutResult>(Operation.Put(request.Key.Memory, request.Value.Memory, options), once).ConfigureAwait(false)
+        PutResult result = context is WriteContext session
+            ? await WriteOnceAsync<PutResult>(Operation.Put(request.Key.Memory, request.Value.Memory, options), session).ConfigureAwait(false)
             : await store.PutAsync(request.Key.Memory, request.Value.Memory, options, context.CancellationToken).ConfigureAwait(false);
-        memory.Hold(context, done);
-        return Conversions.Put(done, headers.At(done.Revision));
+        memory.ForceReserve(context, result);
+        return WireConverter.Put(result, headers.ForRevision(result.Revision));
     }
 
     public override async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
@@ -75,24 +77,24 @@ internal sealed class KvService(
         if (request.Key.IsEmpty)
             throw EtcdStatus.KeyNotProvided.Error();
         DeleteOptions options = new() { ReturnPrevious = request.PrevKv };
-        KeyRange range = Conversions.Range(request.Key, request.RangeEnd);
-        DeleteResult done = context is WriteContext once
-            ? await WriteOnceAsync<DeleteResult>(Operation.Delete(range, options), once).ConfigureAwait(false)
+        KeyRange range = WireConverter.Range(request.Key, request.RangeEnd);
+        DeleteResult result = context is WriteContext session
+            ? await WriteOnceAsync<DeleteResult>(Operation.Delete(range, options), session).ConfigureAwait(false)
             : await store.DeleteAsync(range, options, context.CancellationToken).ConfigureAwait(false);
-        memory.Hold(context, done);
-        return Conversions.Delete(done, headers.At(done.Revision));
+        memory.ForceReserve(context, result);
+        return WireConverter.Delete(result, headers.ForRevision(result.Revision));
     }
 
     public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
     {
         Transaction transaction = TransactionReader.Read(request);
-        TransactionResult done = transaction.IsReadOnly
+        TransactionResult result = transaction.IsReadOnly
             ? await memory.ReadAsync(context, transaction, ReadBarrierPolicy.NeedsNoLeader(context, request)).ConfigureAwait(false)
-            : context is WriteContext once ? await WriteOnceAsync<TransactionResult>(Operation.Nested(transaction), once).ConfigureAwait(false)
+            : context is WriteContext session ? await WriteOnceAsync<TransactionResult>(Operation.Nested(transaction), session).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         if (!transaction.IsReadOnly)
-            memory.Hold(context, done);
-        return TransactionWriter.Write(request, done, headers.At(done.Revision));
+            memory.ForceReserve(context, result);
+        return TransactionWriter.Write(request, result, headers.ForRevision(result.Revision));
     }
 
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
@@ -109,21 +111,21 @@ internal sealed class KvService(
         }
         if (request.Physical)
             await store.WaitForSweepAsync(context.CancellationToken).ConfigureAwait(false);
-        return new CompactionResponse { Header = headers.Now() };
+        return new CompactionResponse { Header = headers.Current() };
     }
 
     private ValueTask<T> WriteOnceAsync<T>(Operation operation, WriteContext context)
         where T : OperationResult => SessionWriter.WriteAsync<T>(store, operation, context.Id, context.CancellationToken);
 
     // Returns null, and reserves nothing, if the range is large or the pool has no room.
-    private RangeResult? TryReadWhole(RangeReader reader, ServerCallContext context)
+    private RangeResult? TryReadBuffered(RangeReader reader, ServerCallContext context)
     {
-        IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memory.UnaskedBytes, WholeBytesMax));
-        return reader.IsDone && memory.TryHold(context, ResponseMemory.Bytes(pairs))
+        IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memory.UnreservedBytesMax, BufferedBytesMax));
+        return reader.IsDone && memory.TryReserve(context, ResponseMemory.Bytes(pairs))
             ? new RangeResult { Revision = reader.Revision, Items = pairs, Count = reader.Count(), More = reader.More }
             : null;
     }
 
     private bool HidesLeases(RangeRequest request) =>
-        request is { KeysOnly: true, SortTarget: not RangeRequest.Types.SortTarget.Value } && api.Value.Stated.Minor >= 7;
+        request is { KeysOnly: true, SortTarget: not RangeRequest.Types.SortTarget.Value } && api.Value.ReportedVersion.Minor >= 7;
 }

@@ -11,7 +11,8 @@ using RaftKv.Leases;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>Implements etcd's Lease service. Any member can serve it.</summary>
-internal sealed class LeaseService(KeyValueStore store, Headers headers, EndlessStreams streams, AccessRules rules, IOptions<EtcdApiOptions> options)
+internal sealed class LeaseService(
+    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreams streams, AccessRules rules, IOptions<EtcdApiOptions> options)
     : Wire.Lease.LeaseBase
 {
     private const long NotFound = -1;
@@ -21,46 +22,46 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
         if (request.TTL > ILeases.TimeToLiveMax.TotalSeconds)
             throw (store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.NoSpace) ? EtcdStatus.NoSpace : EtcdStatus.LeaseTooLong).Error();
         // A time to live below the minimum is raised instead of rejected. The response reports the granted value.
-        TimeSpan asked = TimeSpan.FromSeconds(Math.Max(0, request.TTL));
-        TimeSpan granted = asked < options.Value.LeaseTimeMin ? options.Value.LeaseTimeMin : asked;
+        TimeSpan requested = TimeSpan.FromSeconds(Math.Max(0, request.TTL));
+        TimeSpan granted = requested < options.Value.LeaseTimeMin ? options.Value.LeaseTimeMin : requested;
         LeaseGrant grant = await store.Leases.GrantAsync(granted, request.ID, context.CancellationToken).ConfigureAwait(false);
-        return new LeaseGrantResponse { Header = headers.At(grant.Revision), ID = grant.Id, TTL = Seconds(grant.TimeToLive) };
+        return new LeaseGrantResponse { Header = headers.ForRevision(grant.Revision), ID = grant.Id, TTL = Seconds(grant.TimeToLive) };
     }
 
     public override async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, ServerCallContext context)
     {
         long revision = await store.RevokeLeaseAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
-        return new LeaseRevokeResponse { Header = headers.At(revision) };
+        return new LeaseRevokeResponse { Header = headers.ForRevision(revision) };
     }
 
     public override Task LeaseKeepAlive(
         IAsyncStreamReader<LeaseKeepAliveRequest> requestStream, IServerStreamWriter<LeaseKeepAliveResponse> responseStream,
-        ServerCallContext context) => streams.RunAsync(context, token => AnswerAsync(requestStream, responseStream, context, token));
+        ServerCallContext context) => streams.RunAsync(context, token => ServeKeepAlivesAsync(requestStream, responseStream, context, token));
 
     public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
     {
         Leases.LeaseStatus? found = await store.Leases.GetAsync(request.ID, request.Keys, context.CancellationToken).ConfigureAwait(false);
         if (found is null)
-            return new LeaseTimeToLiveResponse { Header = headers.Now(), ID = request.ID, TTL = NotFound };
+            return new LeaseTimeToLiveResponse { Header = headers.Current(), ID = request.ID, TTL = NotFound };
         LeaseTimeToLiveResponse response = new()
         {
-            Header = headers.Now(),
+            Header = headers.Current(),
             ID = found.Id,
             TTL = (long)found.Remaining.TotalSeconds,
             GrantedTTL = Seconds(found.TimeToLive),
         };
-        response.Keys.AddRange(found.Keys.Select(Conversions.Bytes));
+        response.Keys.AddRange(found.Keys.Select(WireConverter.Bytes));
         return response;
     }
 
     public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
     {
         IReadOnlyList<long> leases = await ListAsync(context.CancellationToken).ConfigureAwait(false);
-        LeaseLeasesResponse response = new() { Header = headers.Now() };
+        LeaseLeasesResponse response = new() { Header = headers.Current() };
         foreach (long id in leases)
         {
             // The ID of a lease with confidential keys is not itself confidential.
-            if (rules.AreOn)
+            if (rules.IsAuthEnabled)
                 await rules.CheckLeaseAsync(context, id, Permission.Types.Type.Read).ConfigureAwait(false);
             response.Leases.Add(new Wire.LeaseStatus { ID = id });
         }
@@ -72,11 +73,11 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
     {
         if (store.Leader is not null)
             return await store.Leases.ListAsync(cancellationToken).ConfigureAwait(false);
-        using Images.StoreImage own = await store.OpenImageAsync(serializable: true, cancellationToken).ConfigureAwait(false);
-        return [.. own.ListLeases().Select(lease => lease.Id)];
+        using Images.StoreImage image = await store.OpenImageAsync(serializable: true, cancellationToken).ConfigureAwait(false);
+        return [.. image.ListLeases().Select(lease => lease.Id)];
     }
 
-    private async Task AnswerAsync(
+    private async Task ServeKeepAlivesAsync(
         IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses, ServerCallContext context,
         CancellationToken token)
     {
@@ -84,7 +85,7 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
         {
             long id = requests.Current.ID;
             await rules.CheckLeaseAsync(context, id, Permission.Types.Type.Write).ConfigureAwait(false);
-            LeaseKeepAliveResponse response = new() { Header = headers.Now(), ID = id };
+            LeaseKeepAliveResponse response = new() { Header = headers.Current(), ID = id };
             try
             {
                 response.TTL = Seconds((await store.Leases.KeepAliveAsync(id, token).ConfigureAwait(false)).TimeToLive);

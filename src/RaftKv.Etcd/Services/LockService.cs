@@ -7,11 +7,11 @@ using RaftKv.Etcd.Wire.Concurrency;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>The Lock service, which acquires locks on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
-internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, Headers headers) : Wire.Concurrency.Lock.LockBase
+internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, ResponseHeaderFactory headers) : Wire.Concurrency.Lock.LockBase
 {
     public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
-        Contender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
+        LockContender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
             .ConfigureAwait(false);
         try
         {
@@ -25,16 +25,16 @@ internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, 
         }
 
         // As in etcd, a read at the header's revision shows all that the previous holder wrote.
-        RangeResult held = await store.RangeAsync(KeyRange.Single(contender.Key), null, context.CancellationToken).ConfigureAwait(false);
-        if (held.Items.Count == 0)
+        RangeResult lockKey = await store.RangeAsync(KeyRange.Single(contender.Key), null, context.CancellationToken).ConfigureAwait(false);
+        if (lockKey.Items.Count == 0)
             throw EtcdStatus.SessionExpired.Error();
-        return new LockResponse { Header = headers.At(held.Revision), Key = Conversions.Bytes(contender.Key) };
+        return new LockResponse { Header = headers.ForRevision(lockKey.Revision), Key = WireConverter.Bytes(contender.Key) };
     });
 
     public override Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
         DeleteResult deleted = await store.DeleteAsync(KeyRange.Single(request.Key.Memory), null, context.CancellationToken)
             .ConfigureAwait(false);
-        return new UnlockResponse { Header = headers.At(deleted.Revision) };
+        return new UnlockResponse { Header = headers.ForRevision(deleted.Revision) };
     });
 }

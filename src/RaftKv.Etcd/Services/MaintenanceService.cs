@@ -15,7 +15,8 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Maintenance service: status, alarms, hashes, snapshots and leadership transfer.</summary>
 internal sealed class MaintenanceService(
-    KeyValueStore store, MemberRegistry members, MemberAlarms alarms, Headers headers, IOptions<EtcdApiOptions> options, ResponseMemory memory)
+    KeyValueStore store, MemberRegistry members, MemberAlarms alarms, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options,
+    ResponseMemory memory)
     : Maintenance.MaintenanceBase
 {
     // Larger pieces would cost the receiver more in garbage collection.
@@ -26,7 +27,7 @@ internal sealed class MaintenanceService(
         KeyValueStoreStatus status = store.Status;
         StatusResponse response = new()
         {
-            Header = headers.Now(),
+            Header = headers.Current(),
             Version = options.Value.Version,
             StorageVersion = options.Value.StorageVersion,
             DbSizeQuota = options.Value.QuotaBytes,
@@ -51,22 +52,22 @@ internal sealed class MaintenanceService(
         if (!Enum.IsDefined(request.Action))
             throw EtcdStatus.UnknownAlarmAction.Error();
         AlarmResponse response = new();
-        bool isOne = request.Alarm != AlarmType.None && Enum.IsDefined(request.Alarm);
+        bool isValidAlarm = request.Alarm != AlarmType.None && Enum.IsDefined(request.Alarm);
         switch (request.Action)
         {
             case AlarmRequest.Types.AlarmAction.Get:
                 response.Alarms.AddRange((await alarms.ListAsync(context.CancellationToken).ConfigureAwait(false))
                     .Where(alarm => request.Alarm is AlarmType.None || alarm.Alarm == request.Alarm));
                 break;
-            case AlarmRequest.Types.AlarmAction.Activate when isOne:
+            case AlarmRequest.Types.AlarmAction.Activate when isValidAlarm:
                 response.Alarms.Add(await alarms.RaiseAsync(request.MemberID, request.Alarm, context.CancellationToken).ConfigureAwait(false));
                 break;
-            case AlarmRequest.Types.AlarmAction.Deactivate when isOne
+            case AlarmRequest.Types.AlarmAction.Deactivate when isValidAlarm
                 && await alarms.DisarmAsync(request.MemberID, request.Alarm, context.CancellationToken).ConfigureAwait(false) is { } disarmed:
                 response.Alarms.Add(disarmed);
                 break;
         }
-        response.Header = headers.Now();
+        response.Header = headers.Current();
         return response;
     }
 
@@ -93,14 +94,14 @@ internal sealed class MaintenanceService(
 
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
-        ResponseHeader header = headers.Now();
+        ResponseHeader header = headers.Current();
         return new HashResponse { Header = header, Hash = await HashAsync(header.Revision, context).ConfigureAwait(false) };
     }
 
     public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
         // Clients of etcd 3.4 and 3.5 assume that the header's revision is the one that was hashed.
-        ResponseHeader header = headers.Now();
+        ResponseHeader header = headers.Current();
         long revision = request.Revision == 0 ? header.Revision : request.Revision;
         uint hash = await HashAsync(revision, context).ConfigureAwait(false);
         long compacted = store.Status.CompactedRevision;
@@ -111,26 +112,32 @@ internal sealed class MaintenanceService(
     public override async Task Snapshot(
         SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context)
     {
-        using Reservation? turn = await memory.ReserveSortingAsync(context).ConfigureAwait(false);
+        using MemoryReservation? reservation = await memory.ReserveSortingAsync(context).ConfigureAwait(false);
         SnapshotStream snapshot =
-            await SnapshotStream.BeginAsync(store, options.Value.TemporaryFolder, (int?)turn?.Bytes, context.CancellationToken).ConfigureAwait(false);
-        await using ConfiguredAsyncDisposable ended = snapshot.ConfigureAwait(false);
+            await SnapshotStream.BeginAsync(
+                store, options.Value.TemporaryFolder, (int?)reservation?.Bytes, context.CancellationToken).ConfigureAwait(false);
+        await using ConfiguredAsyncDisposable disposal = snapshot.ConfigureAwait(false);
         using Stream content = snapshot.Content;
         // A write copies the message into the connection's buffers, so one array can be reused.
         byte[] buffer = new byte[PieceBytes];
-        for (long left = snapshot.Length; left > 0;)
+        for (long remaining = snapshot.Length; remaining > 0;)
         {
-            Memory<byte> piece = buffer.AsMemory(0, (int)Math.Min(PieceBytes, left));
+            Memory<byte> piece = buffer.AsMemory(0, (int)Math.Min(PieceBytes, remaining));
             await content.ReadExactlyAsync(piece, context.CancellationToken).ConfigureAwait(false);
-            left -= piece.Length;
-            SnapshotResponse part = new() { RemainingBytes = (ulong)left, Blob = Conversions.Bytes(piece), Version = options.Value.StorageVersion };
-            turn?.AwaitClient(context.Http().Abort);
+            remaining -= piece.Length;
+            SnapshotResponse part = new()
+            {
+                RemainingBytes = (ulong)remaining,
+                Blob = WireConverter.Bytes(piece),
+                Version = options.Value.StorageVersion,
+            };
+            reservation?.BeginClientWait(context.Http().Abort);
             await responseStream.WriteAsync(part, context.CancellationToken).ConfigureAwait(false);
-            turn?.Work();
+            reservation?.EndClientWait();
         }
         byte[] digest = new byte[SHA256.HashSizeInBytes];
         await content.ReadExactlyAsync(digest, context.CancellationToken).ConfigureAwait(false);
-        SnapshotResponse last = new() { Blob = Conversions.Bytes(digest), Version = options.Value.StorageVersion };
+        SnapshotResponse last = new() { Blob = WireConverter.Bytes(digest), Version = options.Value.StorageVersion };
         await responseStream.WriteAsync(last, context.CancellationToken).ConfigureAwait(false);
     }
 
@@ -148,7 +155,7 @@ internal sealed class MaintenanceService(
             await store.TransferLeadershipAsync(target.NodeId, context.CancellationToken).ConfigureAwait(false);
             return new MoveLeaderResponse();
         }
-        catch (RaftKvException late) when (late.Error == RaftKvError.Timeout)
+        catch (RaftKvException timeout) when (timeout.Error == RaftKvError.Timeout)
         {
             throw EtcdStatus.TransferTimedOut.Error();
         }
@@ -156,7 +163,7 @@ internal sealed class MaintenanceService(
 
     private async Task<uint> HashAsync(long revision, ServerCallContext context)
     {
-        using Reservation? turn = await memory.ReserveSortingAsync(context).ConfigureAwait(false);
+        using MemoryReservation? reservation = await memory.ReserveSortingAsync(context).ConfigureAwait(false);
         return await Task.Run(() => store.Hash(revision), context.CancellationToken).ConfigureAwait(false);
     }
 

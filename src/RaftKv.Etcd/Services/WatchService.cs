@@ -13,7 +13,8 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Watch service. One stream carries any number of watches.</summary>
 internal sealed class WatchService(
-    KeyValueStore store, Headers headers, EndlessStreams streams, IOptions<EtcdApiOptions> options, Access access, EtcdMetrics metrics,
+    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreams streams, IOptions<EtcdApiOptions> options, AccessChecker access,
+    EtcdMetrics metrics,
     ResponseMemory memory, CallAudit audit) : Wire.Watch.WatchBase
 {
     // Clients accept messages that exceed the maximum request size by this much.
@@ -24,23 +25,23 @@ internal sealed class WatchService(
     public override async Task Watch(
         IAsyncStreamReader<WatchRequest> requestStream, IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
     {
-        using WatchStream stream = new(
+        using ServerWatchStream stream = new(
             store, headers, responseStream, new WatchMemory(memory, context), options.Value.RequestBytesMax + FragmentSlack,
             request => new WatchPermission(access, audit, context, request));
-        metrics.Watches.Add(stream.Look);
+        metrics.Watches.Add(stream.GetStats);
         try
         {
             await streams.RunAsync(
-                context, stream.FollowAsync, token => ReadAsync(requestStream, stream, token), token => ReportAsync(stream, token),
+                context, stream.SendLoopAsync, token => ReadAsync(requestStream, stream, token), token => ReportAsync(stream, token),
                 token => ReportAllAsync(stream, context, token)).ConfigureAwait(false);
         }
         finally
         {
-            metrics.Watches.Remove(stream.Look);
+            metrics.Watches.Remove(stream.GetStats);
         }
     }
 
-    private static async Task ReadAsync(IAsyncStreamReader<WatchRequest> requests, WatchStream stream, CancellationToken cancellationToken)
+    private static async Task ReadAsync(IAsyncStreamReader<WatchRequest> requests, ServerWatchStream stream, CancellationToken cancellationToken)
     {
         while (await requests.MoveNext(cancellationToken).ConfigureAwait(false))
             await stream.HandleAsync(requests.Current, cancellationToken).ConfigureAwait(false);
@@ -50,19 +51,19 @@ internal sealed class WatchService(
 
     // Sends periodic progress to RaftKv's client. That client resumes an idle watch from the last reported revision, which could otherwise be
     // compacted by then. The client cannot request progress itself, because some etcd releases respond before they have sent all events.
-    private async Task ReportAllAsync(WatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
+    private async Task ReportAllAsync(ServerWatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(context.Header("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval, TimeProvider.System);
-        for (long told = 0; await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);)
+        for (long reportedRevision = 0; await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);)
         {
             long revision = store.Status.Revision;
-            if (revision != told)
+            if (revision != reportedRevision)
                 await stream.ReportAllAsync(cancellationToken).ConfigureAwait(false);
-            told = revision;
+            reportedRevision = revision;
         }
     }
 
-    private async Task ReportAsync(WatchStream stream, CancellationToken cancellationToken)
+    private async Task ReportAsync(ServerWatchStream stream, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(options.Value.WatchProgressInterval, TimeProvider.System);
         while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))

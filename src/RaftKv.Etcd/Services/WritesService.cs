@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>Serves session writes, which a client can retry safely. Each passes through the gate as a regular put, delete or transaction.</summary>
 internal sealed class WritesService(
-    KeyValueStore store, KvService keys, CallGate gate, EndlessStreams streams, RequestAdmission admission, TimeProvider time) : Writes.WritesBase
+    KeyValueStore store, KvService keys, CallGate gate, LongLivedStreams streams, RequestAdmission admission, TimeProvider time) : Writes.WritesBase
 {
     private static readonly Status Malformed = new(StatusCode.InvalidArgument, "raftkv: the write has no request, or no valid session slot");
 
@@ -25,31 +25,32 @@ internal sealed class WritesService(
     public override async Task Stream(
         IAsyncStreamReader<WriteBatch> requestStream, IServerStreamWriter<ResultBatch> responseStream, ServerCallContext context)
     {
-        using WriteStream stream = new(
+        using ServerWriteStream stream = new(
             requestStream, responseStream, context, admission.Pool, time, (write, deadline, token) => RunAsync(write, context, deadline, token));
         await streams.RunAsync(context, stream.ServeAsync).ConfigureAwait(false);
     }
 
     public override async Task<DeclareCacheResponse> DeclareCache(DeclareCacheRequest request, ServerCallContext context)
     {
-        await store.DropOldValuesAsync(request.KeyPrefix.Memory, DeclaredCachePrefixes.Mark, context.CancellationToken).ConfigureAwait(false);
+        await store.DropOldValuesAsync(request.KeyPrefix.Memory, DeclaredCachePrefixes.EntryMarker, context.CancellationToken).ConfigureAwait(false);
         return new DeclareCacheResponse();
     }
 
-    private async Task<SessionResult> RunAsync(SessionWrite write, ServerCallContext carrier, DateTime deadline, CancellationToken token)
+    private async Task<SessionResult> RunAsync(SessionWrite write, ServerCallContext outerCall, DateTime deadline, CancellationToken token)
     {
         if (write is not { Session: not 0, Slot: >= 0 and < SessionWrites.SlotsMax, Sequence: > 0 })
             throw Malformed.Error();
         WriteId id = new(write.Session, write.Slot, write.Sequence);
         SessionResult result = new() { Id = write.Id };
         if (write.Put is { } put)
-            result.Put = await gate.RunAsync(As("/etcdserverpb.KV/Put"), put, _put).ConfigureAwait(false);
+            result.Put = await gate.RunAsync(ContextFor("/etcdserverpb.KV/Put"), put, _put).ConfigureAwait(false);
         else if (write.DeleteRange is { } delete)
-            result.DeleteRange = await gate.RunAsync(As("/etcdserverpb.KV/DeleteRange"), delete, _delete).ConfigureAwait(false);
+            result.DeleteRange = await gate.RunAsync(ContextFor("/etcdserverpb.KV/DeleteRange"), delete, _delete).ConfigureAwait(false);
         else
-            result.Txn = await gate.RunAsync(As("/etcdserverpb.KV/Txn"), write.Txn ?? throw Malformed.Error(), _transact).ConfigureAwait(false);
+            result.Txn = await gate.RunAsync(
+                ContextFor("/etcdserverpb.KV/Txn"), write.Txn ?? throw Malformed.Error(), _transact).ConfigureAwait(false);
         return result;
 
-        WriteContext As(string method) => new(carrier, method, id, deadline, token) { UsesReserve = write.UsesReserve };
+        WriteContext ContextFor(string method) => new(outerCall, method, id, deadline, token) { UsesReserve = write.UsesReserve };
     }
 }

@@ -7,20 +7,21 @@ namespace RaftKv.Etcd.Snapshots;
 /// <summary>Streams a snapshot. A dedicated thread writes it as fast as the consumer reads it.</summary>
 internal sealed class SnapshotStream : IAsyncDisposable
 {
-    private const int AheadBytes = 8 << 20;
+    private const int BufferBytesMax = 8 << 20;
     private const int SegmentBytes = 64 << 10;
 
     private readonly CancellationTokenSource _stop;
     private readonly Pipe _pipe;
-    private readonly TaskCompletionSource<long> _measured = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<long> _lengthSource = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly StoreImage _image;
     private readonly Task _writing;
 
     private SnapshotStream(StoreImage image, string folder, int? bytesMax, CancellationTokenSource stop)
     {
-        int ahead = Math.Min(AheadBytes, bytesMax / 16 ?? AheadBytes);
+        int bufferBytes = Math.Min(BufferBytesMax, bytesMax / 16 ?? BufferBytesMax);
         _pipe = new Pipe(new PipeOptions(
-            pauseWriterThreshold: ahead, resumeWriterThreshold: ahead / 2, minimumSegmentSize: SegmentBytes, useSynchronizationContext: false));
+            pauseWriterThreshold: bufferBytes, resumeWriterThreshold: bufferBytes / 2, minimumSegmentSize: SegmentBytes,
+            useSynchronizationContext: false));
         (_image, _stop) = (image, stop);
         _writing = Task.Factory.StartNew(
             () => Write(folder, bytesMax), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
@@ -43,7 +44,7 @@ internal sealed class SnapshotStream : IAsyncDisposable
         SnapshotStream snapshot = new(image, folder, bytesMax, CancellationTokenSource.CreateLinkedTokenSource(cancellationToken));
         try
         {
-            snapshot.Length = await snapshot._measured.Task.ConfigureAwait(false);
+            snapshot.Length = await snapshot._lengthSource.Task.ConfigureAwait(false);
             return snapshot;
         }
         catch
@@ -65,12 +66,12 @@ internal sealed class SnapshotStream : IAsyncDisposable
 
     private void Write(string folder, int? bytesMax)
     {
-        ThreadPriorities.LowerOwn();
+        ThreadPriorities.LowerCurrentThread();
         try
         {
             using StoreContent content = new(_image, folder, _stop.Token, bytesMax);
             EtcdSnapshotWriter writer = new(content, []);
-            _measured.SetResult(writer.Length);
+            _lengthSource.SetResult(writer.Length);
             using (Stream output = _pipe.Writer.AsStream(leaveOpen: true))
                 output.Write(writer.Write(output));
             _pipe.Writer.Complete();
@@ -78,7 +79,7 @@ internal sealed class SnapshotStream : IAsyncDisposable
         catch (Exception e)
         {
             // Pass the error to BeginAsync and to the reader.
-            _measured.TrySetException(e);
+            _lengthSource.TrySetException(e);
             _pipe.Writer.Complete(e);
         }
     }

@@ -23,7 +23,7 @@ namespace RaftKv.Etcd.Snapshots;
 internal sealed class StoreContent(StoreImage image, string folder, CancellationToken cancellationToken, int? sortBytesMax = null)
     : EtcdContent, IDisposable
 {
-    private const int VersionsPerLook = 1024;
+    private const int VersionsPerCancelCheck = 1024;
 
     // The size of a sort buffer. The C allocator returns blocks larger than 32 MiB to the system as soon as they are freed.
     private const int PartBytes = 40 << 20;
@@ -33,8 +33,8 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
     private readonly IReadOnlyList<Housekeeping.StoreAlarm> _alarms = image.ListAlarms();
     private readonly IReadOnlyList<ImageLease> _leases = image.ListLeases();
     private VersionSorter? _sorted;
-    private bool _isUnsorted;
-    private int _seen;
+    private bool _hasSortFailed;
+    private int _versionCount;
 
     /// <inheritdoc/>
     public override IReadOnlyDictionary<string, byte[]> Meta { get; } = Compaction(image.CompactedRevision);
@@ -72,7 +72,7 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
                 break;
             case EtcdDatabase.Auth:
                 writer.Add("authEnabled"u8, [_users.Enabled ? (byte)1 : (byte)0]);
-                writer.Add("authRevision"u8, Number((long)_users.Revision));
+                writer.Add("authRevision"u8, ToBigEndian((long)_users.Revision));
                 break;
             case EtcdDatabase.Users:
                 foreach (User user in _users.Users.OrderBy(user => user.Name, Permissions.Bytewise))
@@ -90,22 +90,22 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
 
     private void WriteKeys(BoltWriter writer)
     {
-        if (_sorted is null && !_isUnsorted)
+        if (_sorted is null && !_hasSortFailed)
             Sort();
         if (_sorted is not null)
             _sorted.WriteTo(writer);
         else
-            image.ReadVersions(Into(new KeyWriter(writer)));
+            image.ReadVersions(CreateVisitor(new KeyWriter(writer)));
     }
 
     // Sorts the versions. If the disk has no room for the temporary file, the snapshot must still work, so it falls back to looking up each version
     // in revision order, which is slow.
     private void Sort()
     {
-        VersionSorter sorter = sortBytesMax is { } most ? VersionSorter.OnDisk(folder, Math.Min(PartBytes, most / 4)) : new(folder, PartBytes);
+        VersionSorter sorter = sortBytesMax is { } limit ? VersionSorter.OnDisk(folder, Math.Min(PartBytes, limit / 4)) : new(folder, PartBytes);
         try
         {
-            image.ReadVersionsUnsorted(Into(new KeyWriter(sorter)));
+            image.ReadVersionsUnsorted(CreateVisitor(new KeyWriter(sorter)));
             sorter.Complete();
             _sorted = sorter;
             image.Dispose();
@@ -113,7 +113,7 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             sorter.Dispose();
-            _isUnsorted = true;
+            _hasSortFailed = true;
         }
         catch
         {
@@ -122,9 +122,9 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
         }
     }
 
-    private VersionVisitor Into(KeyWriter writer) => (in StoredVersion version) =>
+    private VersionVisitor CreateVisitor(KeyWriter writer) => (in StoredVersion version) =>
     {
-        if (++_seen % VersionsPerLook == 0)
+        if (++_versionCount % VersionsPerCancelCheck == 0)
             cancellationToken.ThrowIfCancellationRequested();
         if (version.IsDeletion)
             writer.Delete((version.Revision, version.Order), version.Key);
@@ -139,7 +139,7 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
             Wire.Stored.Lease stored = new() { ID = lease.Id, TTL = (long)Math.Ceiling(lease.TimeToLive.TotalSeconds) };
             if (lease.Remaining < lease.TimeToLive)
                 stored.RemainingTTL = Math.Max(1, (long)Math.Ceiling(lease.Remaining.TotalSeconds));
-            writer.Add(Number(lease.Id), stored.ToByteArray());
+            writer.Add(ToBigEndian(lease.Id), stored.ToByteArray());
         }
     }
 
@@ -153,12 +153,12 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
     {
         if (revision == 0)
             return [];
-        byte[] place = new byte[17];
-        EtcdDatabase.WritePlace(place, revision, 0, isDeletion: false);
-        return new Dictionary<string, byte[]> { ["finishedCompactRev"] = place, ["scheduledCompactRev"] = place };
+        byte[] revisionKey = new byte[17];
+        EtcdDatabase.WritePlace(revisionKey, revision, 0, isDeletion: false);
+        return new Dictionary<string, byte[]> { ["finishedCompactRev"] = revisionKey, ["scheduledCompactRev"] = revisionKey };
     }
 
-    private static byte[] Number(long value)
+    private static byte[] ToBigEndian(long value)
     {
         byte[] bytes = new byte[sizeof(long)];
         BinaryPrimitives.WriteInt64BigEndian(bytes, value);

@@ -11,7 +11,7 @@ internal static partial class ThreadPriorities
 
     /// <summary>Permanently lowers the priority of the calling thread. Do not call it on a thread pool thread.</summary>
     /// <remarks>.NET's thread priorities take effect only on Windows. Niceness is per thread on Linux, but per process on other systems.</remarks>
-    public static void LowerOwn()
+    public static void LowerCurrentThread()
     {
         // Lowering a priority needs no privilege. If it fails anyway, the work runs at normal priority.
         if (OperatingSystem.IsLinux())

@@ -18,7 +18,7 @@ internal sealed class DatabaseReader(BoltFile database, StoreLoad load)
 {
     private const int VersionsPerReport = 100_000;
 
-    private static readonly LogPosition Before = LogPosition.Zero;
+    private static readonly LogPosition InitialPosition = LogPosition.Zero;
 
     /// <param name="progress">Periodically receives the number of key versions loaded.</param>
     /// <param name="revisionBump">How far to raise the revision. A value above 0 also compacts all history.</param>
@@ -31,7 +31,7 @@ internal sealed class DatabaseReader(BoltFile database, StoreLoad load)
         {
             AlarmMember alarm = Parse(AlarmMember.Parser, EtcdDatabase.Alarms, key);
             if (alarm.Alarm != AlarmType.None)
-                load.SetAlarm(Before, Alarm(alarm.MemberID, alarm.Alarm), isOn: true);
+                load.SetAlarm(InitialPosition, Alarm(alarm.MemberID, alarm.Alarm), isOn: true);
         }
     }
 
@@ -87,24 +87,24 @@ internal sealed class DatabaseReader(BoltFile database, StoreLoad load)
             leases.Add(new ImageLease(lease.ID, time, lease.RemainingTTL > 0 ? TimeSpan.FromSeconds(lease.RemainingTTL) : time));
             if (leases.Count < 1000)
                 continue;
-            load.SetLeases(Before, leases);
+            load.SetLeases(InitialPosition, leases);
             leases = [];
         }
-        load.SetLeases(Before, leases);
+        load.SetLeases(InitialPosition, leases);
     }
 
     private void ReadUsers()
     {
-        Dictionary<string, byte[]> about = EtcdDatabase.ReadSmall(database, EtcdDatabase.Auth);
+        Dictionary<string, byte[]> authSettings = EtcdDatabase.ReadSmall(database, EtcdDatabase.Auth);
         AuthData data = new()
         {
-            Enabled = about.TryGetValue("authEnabled", out byte[]? enabled) && enabled is [1],
-            Revision = Math.Max(1, EtcdDatabase.NumberIn(about, "authRevision")),
+            Enabled = authSettings.TryGetValue("authEnabled", out byte[]? enabled) && enabled is [1],
+            Revision = Math.Max(1, EtcdDatabase.NumberIn(authSettings, "authRevision")),
         };
         data.Users.AddRange(Values(EtcdDatabase.Users).Select(value => Parse(User.Parser, EtcdDatabase.Users, value)));
         data.Roles.AddRange(Values(EtcdDatabase.Roles).Select(value => Parse(Role.Parser, EtcdDatabase.Roles, value)));
         if (data.Revision > 1 || data.Users.Count + data.Roles.Count > 0)
-            load.SetRecord(Before, AuthStore.RecordName, data.ToByteArray());
+            load.SetRecord(InitialPosition, AuthStore.RecordName, data.ToByteArray());
     }
 
     private List<byte[]> Keys(string bucket)

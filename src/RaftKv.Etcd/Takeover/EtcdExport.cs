@@ -24,7 +24,7 @@ public static class EtcdExport
         ArgumentNullException.ThrowIfNull(store);
         using StoreImage image = await store.OpenImageAsync(serializable: true, cancellationToken).ConfigureAwait(false);
         long revision = image.Revision;
-        using StoreContent content = new(image, FolderOf(folder), cancellationToken);
+        using StoreContent content = new(image, NearestExistingAncestor(folder), cancellationToken);
         if (content.Members.Count == 0)
             throw new EtcdFileException(folder, "cannot be written: the store has no record of its members; start it once with raftkv serve.");
         return (EtcdFolders.Write(folder, content.ClusterId, content.Members, content, progress), revision);
@@ -47,11 +47,11 @@ public static class EtcdExport
     }
 
     // Returns the nearest existing ancestor. The temporary file cannot go in the output folder, which must be empty.
-    private static string FolderOf(string path)
+    private static string NearestExistingAncestor(string path)
     {
-        string? above = Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)));
-        while (above is not null && !Directory.Exists(above))
-            above = Path.GetDirectoryName(above);
-        return above ?? Path.GetTempPath();
+        string? parent = Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)));
+        while (parent is not null && !Directory.Exists(parent))
+            parent = Path.GetDirectoryName(parent);
+        return parent ?? Path.GetTempPath();
     }
 }

@@ -47,19 +47,19 @@ public static class EtcdTakeover
         StoreRecovery.Found(options, learners, load =>
         {
             new DatabaseReader(source.Database, load).Read(progress);
-            LogReplay replay = new(source, load, leaseTimeMin);
+            EtcdLogReplay replay = new(source, load, leaseTimeMin);
             foreach (EtcdLogEntry entry in source.Entries.TakeWhile(entry => entry.Index <= source.Known))
                 replay.Apply(entry);
-            LogPosition known = Position(source.KnownTerm, source.Known);
-            load.SetRecord(known, MemberRegistry.RecordName, Describe(source).ToByteArray());
-            load.BeginUndecided(known);
+            LogPosition committed = Position(source.KnownTerm, source.Known);
+            load.SetRecord(committed, MemberRegistry.RecordName, Describe(source).ToByteArray());
+            load.BeginUndecided(committed);
             foreach (EtcdLogEntry entry in source.Entries.SkipWhile(entry => entry.Index <= source.Known))
                 replay.Apply(entry);
             summary = new EtcdSummary(load.Revision, load.GetRecord(AuthStore.RecordName), load.GetRecord(MemberRegistry.RecordName))
             {
                 StoreBytesUsed = load.UsedBytes,
             };
-            return (known, new Term((long)Math.Max(source.Log.State.Term, source.Log.LastTerm)));
+            return (committed, new Term((long)Math.Max(source.Log.State.Term, source.Log.LastTerm)));
         });
         return summary!;
     }

@@ -13,21 +13,21 @@ namespace RaftKv.Etcd.Takeover;
 /// </summary>
 internal sealed class RejectionCheck(StoreLoad load)
 {
-    public bool Refuses(InternalRaftRequest request) => IsAlarmed(request) || IsForbidden(request);
+    public bool WasRejected(InternalRaftRequest request) => IsBlockedByAlarm(request) || IsForbidden(request);
 
-    private bool IsAlarmed(InternalRaftRequest request)
+    private bool IsBlockedByAlarm(InternalRaftRequest request)
     {
         IReadOnlyList<StoreAlarm> alarms = load.ListAlarms();
         if (alarms.Count == 0)
             return false;
-        bool takesRoom = request.Put is not null || request.LeaseGrant is not null || (request.Txn is { } transaction && Puts(transaction));
-        bool isWork = takesRoom || request.DeleteRange is not null || request.Txn is not null || request.Compaction is not null
+        bool needsSpace = request.Put is not null || request.LeaseGrant is not null || (request.Txn is { } transaction && HasPut(transaction));
+        bool isWrite = needsSpace || request.DeleteRange is not null || request.Txn is not null || request.Compaction is not null
             || request.LeaseRevoke is not null;
-        return isWork && (takesRoom || alarms.Any(alarm => alarm.Kind == AlarmKind.Corrupt));
+        return isWrite && (needsSpace || alarms.Any(alarm => alarm.Kind == AlarmKind.Corrupt));
     }
 
-    private static bool Puts(TxnRequest transaction) => transaction.Success.Concat(transaction.Failure)
-        .Any(operation => operation.RequestPut is not null || (operation.RequestTxn is { } nested && Puts(nested)));
+    private static bool HasPut(TxnRequest transaction) => transaction.Success.Concat(transaction.Failure)
+        .Any(operation => operation.RequestPut is not null || (operation.RequestTxn is { } nested && HasPut(nested)));
 
     private bool IsForbidden(InternalRaftRequest request)
     {
@@ -35,20 +35,21 @@ internal sealed class RejectionCheck(StoreLoad load)
         if (!data.Enabled)
             return false;
         User? user = AuthStore.FindUser(data, request.Header?.Username ?? "");
-        if (UserReplay.Concerns(request))
+        if (UserReplay.IsAuthChange(request))
             return user is null || !user.Roles.Contains(AuthStore.Root);
-        (Kind Right, ByteString Key, ByteString RangeEnd)[] rights =
+        (Kind Right, ByteString Key, ByteString RangeEnd)[] permissions =
         [
             .. RequestedKeys.Of((object?)request.Put ?? (object?)request.DeleteRange ?? (object?)request.Txn ?? request),
-            .. Leased(request.LeaseRevoke?.ID ?? request.Put?.Lease ?? 0),
+            .. LeaseKeyPermissions(request.LeaseRevoke?.ID ?? request.Put?.Lease ?? 0),
         ];
         // etcd rejects a request that was authorized at an older auth revision.
-        bool isOld = request.Header is null || request.Header.AuthRevision < data.Revision;
-        return rights.Length > 0
-            && (user is null || isOld || !Array.TrueForAll(rights, right => Permissions.Allow(data, user, right.Right, right.Key, right.RangeEnd)));
+        bool isAuthStale = request.Header is null || request.Header.AuthRevision < data.Revision;
+        return permissions.Length > 0
+            && (user is null || isAuthStale
+                || !Array.TrueForAll(permissions, needed => Permissions.Allow(data, user, needed.Right, needed.Key, needed.RangeEnd)));
     }
 
-    private IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> Leased(long lease) => lease == 0
+    private IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> LeaseKeyPermissions(long lease) => lease == 0
         ? []
-        : load.KeysOfLease(lease).Select(key => (Kind.Write, Conversions.Bytes(key), ByteString.Empty));
+        : load.KeysOfLease(lease).Select(key => (Kind.Write, WireConverter.Bytes(key), ByteString.Empty));
 }

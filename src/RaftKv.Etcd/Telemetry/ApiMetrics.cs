@@ -18,7 +18,7 @@ internal sealed class ApiMetrics
 
     private readonly ConcurrentDictionary<string, MethodMetrics> _methods = [];
     private readonly ConcurrentDictionary<(string Type, string Version), HotCounter> _versions = [];
-    private readonly ConcurrentBag<HotCounter> _tallies = [];
+    private readonly ConcurrentBag<HotCounter> _counters = [];
     private readonly Counter _started;
     private readonly Counter _handled;
     private readonly Counter _received;
@@ -27,23 +27,23 @@ internal sealed class ApiMetrics
     private readonly Histogram? _durations;
     private readonly OperationMetrics _operations;
 
-    /// <param name="families">Creates the metrics.</param>
+    /// <param name="factory">Creates the metrics.</param>
     /// <param name="measuresDurations">Whether the duration of each call is measured, which costs a histogram for each method.</param>
-    public ApiMetrics(MetricFactory families, bool measuresDurations)
+    public ApiMetrics(MetricFactory factory, bool measuresDurations)
     {
-        _started = families.CreateCounter("grpc_server_started_total", "Calls started.", Method);
-        _handled = families.CreateCounter("grpc_server_handled_total", "Calls completed, by status code.", MethodAndCode);
-        _received = families.CreateCounter("grpc_server_msg_received_total", "Messages received from clients.", Method);
-        _sent = families.CreateCounter("grpc_server_msg_sent_total", "Messages sent to clients.", Method);
-        _requests = families.CreateCounter(
+        _started = factory.CreateCounter("grpc_server_started_total", "Calls started.", Method);
+        _handled = factory.CreateCounter("grpc_server_handled_total", "Calls completed, by status code.", MethodAndCode);
+        _received = factory.CreateCounter("grpc_server_msg_received_total", "Messages received from clients.", Method);
+        _sent = factory.CreateCounter("grpc_server_msg_sent_total", "Messages sent to clients.", Method);
+        _requests = factory.CreateCounter(
             "etcd_server_client_requests_total", "Calls by type and client API version.", "client_api_version", "type");
-        ReceivedBytes = Add(families.CreateCounter("etcd_network_client_grpc_received_bytes_total", "Bytes received from clients."));
-        SentBytes = Add(families.CreateCounter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients."));
-        Slow = Add(families.CreateCounter("etcd_server_slow_apply_total", "Requests for keys that took longer than expected."));
-        _operations = new OperationMetrics(families, Add);
+        ReceivedBytes = Add(factory.CreateCounter("etcd_network_client_grpc_received_bytes_total", "Bytes received from clients."));
+        SentBytes = Add(factory.CreateCounter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients."));
+        SlowRequests = Add(factory.CreateCounter("etcd_server_slow_apply_total", "Requests for keys that took longer than expected."));
+        _operations = new OperationMetrics(factory, Add);
         HistogramConfiguration buckets = new() { Buckets = Seconds };
         _durations = measuresDurations
-            ? families.CreateHistogram("grpc_server_handling_seconds", "How long calls took.", Method, buckets)
+            ? factory.CreateHistogram("grpc_server_handling_seconds", "How long calls took.", Method, buckets)
             : null;
     }
 
@@ -51,31 +51,31 @@ internal sealed class ApiMetrics
 
     public HotCounter SentBytes { get; }
 
-    public HotCounter Slow { get; }
+    public HotCounter SlowRequests { get; }
 
     /// <summary>Registers a method at startup, so that its counters begin at zero.</summary>
     /// <param name="path">The method's path.</param>
     /// <param name="type">The <c>grpc_type</c> label, such as <c>unary</c>.</param>
-    public void Expect(string path, string type) => _methods[path] = Register(path, type);
+    public void RegisterMethod(string path, string type) => _methods[path] = Register(path, type);
 
     /// <summary>Records the start of a call. Dispose of the result to record its end.</summary>
     public CallRecorder Begin(ServerCallContext context)
     {
         MethodMetrics method = _methods[context.Method];
         method.Started.Add();
-        Client(method.Type, context.Header("client-api-version") ?? UnknownVersion).Add();
+        RequestCounter(method.Type, context.Header("client-api-version") ?? UnknownVersion).Add();
         return new CallRecorder(method, _operations, context is GatewayContext ? (ReceivedBytes, SentBytes) : default, CallTraces.Begin(context));
     }
 
     /// <summary>Brings the metrics up to date.</summary>
-    public void Tell()
+    public void Publish()
     {
-        foreach (HotCounter tally in _tallies)
-            tally.Tell();
+        foreach (HotCounter counter in _counters)
+            counter.Publish();
     }
 
     // Clients control this header, so the number of distinct label values is capped.
-    private HotCounter Client(string type, string version) =>
+    private HotCounter RequestCounter(string type, string version) =>
         _versions.TryGetValue((type, version), out HotCounter? known) ? known : _versions.GetOrAdd(
             (type, _versions.Count < VersionsMax ? version : UnknownVersion),
             key => Add(_requests.WithLabels(key.Version, key.Type == "unary" ? key.Type : "stream")));
@@ -85,20 +85,20 @@ internal sealed class ApiMetrics
         string[] parts = path.Split('/');
         (string service, string method) = (parts[^2], parts[^1]);
         Histogram.Child? durations = _durations?.WithLabels(method, service, type);
-        Action<StatusCode, double>? timed = durations is null ? null : (_, took) => durations.Observe(took);
+        Action<StatusCode, double>? recordDuration = durations is null ? null : (_, seconds) => durations.Observe(seconds);
         return new MethodMetrics(
             type,
             Add(_started.WithLabels(method, service, type)),
             Add(_received.WithLabels(method, service, type)),
             Add(_sent.WithLabels(method, service, type)),
-            _operations.For(method) + timed,
+            _operations.CallbackFor(method) + recordDuration,
             code => Add(_handled.WithLabels(code == StatusCode.Cancelled ? "Canceled" : code.ToString(), method, service, type)));
     }
 
     private HotCounter Add(ICounter metric)
     {
-        HotCounter tally = new(metric);
-        _tallies.Add(tally);
-        return tally;
+        HotCounter counter = new(metric);
+        _counters.Add(counter);
+        return counter;
     }
 }

@@ -28,13 +28,13 @@ internal sealed class CallRecorder(MethodMetrics method, OperationMetrics operat
     public void Sent(object? message)
     {
         method.Sent.Add();
-        operations.Answered(_request, message);
+        operations.RecordResponse(_request, message);
         bytes.Sent?.Add(BytesOf(message));
     }
 
     public void Dispose()
     {
-        method.Ended?.Invoke(Code, TimeProvider.System.GetElapsedTime(_start).TotalSeconds);
+        method.OnCompleted?.Invoke(Code, TimeProvider.System.GetElapsedTime(_start).TotalSeconds);
         CallTraces.End(span, Code);
         method.Handled(Code).Add();
     }

@@ -20,19 +20,19 @@ internal sealed class EtcdMetrics : IDisposable
 
     public EtcdMetrics(KeyValueStore store, MemberRegistry members, AuthStore users, IOptions<EtcdApiOptions> options)
     {
-        MetricFactory families = Metrics.WithCustomRegistry(_registry);
-        families.ExemplarBehavior = ExemplarBehavior.NoExemplars();
-        Calls = new ApiMetrics(families, options.Value.MeasuresCallDurations);
-        (Peers, Watches) = (new PeerMetrics(families, members), new WatchMetrics(families));
-        _server = new ServerMetrics(families, store, members, users, Peers, options.Value);
-        foreach (Action tell in (Action[])[Calls.Tell, Peers.Tell, Watches.Tell])
-            _registry.AddBeforeCollectCallback(tell);
-        _registry.AddBeforeCollectCallback(_server.TellAsync);
-        ProcessMetrics.Add(families, _registry);
-        _healthy = families.CreateCounter("etcd_server_health_success", "Successful /health checks.");
-        _unhealthy = families.CreateCounter("etcd_server_health_failures", "Failed /health checks.");
-        _check = families.CreateGauge("etcd_server_healthcheck", "Whether a /livez or /readyz check passed when it last ran.", "name", "type");
-        _checks = families.CreateCounter("etcd_server_healthchecks_total", "Checks of /livez and /readyz, by result.", "name", "status", "type");
+        MetricFactory factory = Metrics.WithCustomRegistry(_registry);
+        factory.ExemplarBehavior = ExemplarBehavior.NoExemplars();
+        Calls = new ApiMetrics(factory, options.Value.MeasuresCallDurations);
+        (Peers, Watches) = (new PeerMetrics(factory, members), new WatchMetrics(factory));
+        _server = new ServerMetrics(factory, store, members, users, Peers, options.Value);
+        foreach (Action publish in (Action[])[Calls.Publish, Peers.Publish, Watches.Publish])
+            _registry.AddBeforeCollectCallback(publish);
+        _registry.AddBeforeCollectCallback(_server.PublishAsync);
+        ProcessMetrics.Add(factory, _registry);
+        _healthy = factory.CreateCounter("etcd_server_health_success", "Successful /health checks.");
+        _unhealthy = factory.CreateCounter("etcd_server_health_failures", "Failed /health checks.");
+        _check = factory.CreateGauge("etcd_server_healthcheck", "Whether a /livez or /readyz check passed when it last ran.", "name", "type");
+        _checks = factory.CreateCounter("etcd_server_healthchecks_total", "Checks of /livez and /readyz, by result.", "name", "status", "type");
     }
 
     public ApiMetrics Calls { get; }
@@ -42,10 +42,10 @@ internal sealed class EtcdMetrics : IDisposable
     public WatchMetrics Watches { get; }
 
     /// <summary>Counts a response of <c>/health</c>.</summary>
-    public void Probed(bool isHealthy) => (isHealthy ? _healthy : _unhealthy).Inc();
+    public void RecordProbe(bool isHealthy) => (isHealthy ? _healthy : _unhealthy).Inc();
 
     /// <summary>Counts a check of <c>/livez</c> or <c>/readyz</c>.</summary>
-    public void Probed(string probe, string check, bool hasPassed)
+    public void RecordProbe(string probe, string check, bool hasPassed)
     {
         _check.WithLabels(check, probe).Set(hasPassed ? 1 : 0);
         _checks.WithLabels(check, hasPassed ? "success" : "error", probe).Inc();

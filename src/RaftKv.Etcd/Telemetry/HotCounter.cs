@@ -6,15 +6,16 @@ namespace RaftKv.Etcd.Telemetry;
 internal sealed class HotCounter(ICounter metric)
 {
     // Each stripe has its own cache line, to avoid contention between processors.
-    private const int CountersPerLine = 8;
-    private static readonly int Lines = Math.Min(Environment.ProcessorCount, 8);
+    private const int CountersPerCacheLine = 8;
+    private static readonly int StripeCount = Math.Min(Environment.ProcessorCount, 8);
 
-    private readonly long[] _counters = new long[(Lines + 1) * CountersPerLine];
+    private readonly long[] _counters = new long[(StripeCount + 1) * CountersPerCacheLine];
 
     public long Value => _counters.Sum();
 
     // Skip the first cache line. It holds the array's length, which every processor reads.
-    public void Add(long count = 1) => Interlocked.Add(ref _counters[(Thread.GetCurrentProcessorId() % Lines + 1) * CountersPerLine], count);
+    public void Add(long count = 1) =>
+        Interlocked.Add(ref _counters[(Thread.GetCurrentProcessorId() % StripeCount + 1) * CountersPerCacheLine], count);
 
-    public void Tell() => metric.IncTo(Value);
+    public void Publish() => metric.IncTo(Value);
 }

@@ -11,13 +11,13 @@ internal sealed class MethodMetrics
     /// <param name="started">Counts calls that began.</param>
     /// <param name="received">Counts messages from clients.</param>
     /// <param name="sent">Counts messages to clients.</param>
-    /// <param name="ended">Receives each call's status code and duration in seconds. Null if no metric needs them.</param>
+    /// <param name="onCompleted">Receives each call's status code and duration in seconds. Null if no metric needs them.</param>
     /// <param name="handled">Creates the counter of completed calls for a status code.</param>
     public MethodMetrics(
-        string type, HotCounter started, HotCounter received, HotCounter sent, Action<StatusCode, double>? ended,
+        string type, HotCounter started, HotCounter received, HotCounter sent, Action<StatusCode, double>? onCompleted,
         Func<StatusCode, HotCounter> handled)
     {
-        (Type, Started, Received, Sent, Ended) = (type, started, received, sent, ended);
+        (Type, Started, Received, Sent, OnCompleted) = (type, started, received, sent, onCompleted);
         _handled = [.. Enum.GetValues<StatusCode>().Order().Select(handled)];
     }
 
@@ -29,7 +29,7 @@ internal sealed class MethodMetrics
 
     public HotCounter Sent { get; }
 
-    public Action<StatusCode, double>? Ended { get; }
+    public Action<StatusCode, double>? OnCompleted { get; }
 
     public HotCounter Handled(StatusCode code) => _handled[(int)code < _handled.Length ? (int)code : (int)StatusCode.Unknown];
 }

@@ -8,63 +8,63 @@ namespace RaftKv.Etcd.Telemetry;
 /// The metrics of specific operations, under the names that etcd dashboards use. Only the member that receives a request counts it, whereas etcd
 /// counts a write on every member that applies it.
 /// </summary>
-/// <param name="families">Creates the metrics.</param>
-/// <param name="tally">Wraps a metric in a <see cref="HotCounter"/>.</param>
-internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, HotCounter> tally)
+/// <param name="factory">Creates the metrics.</param>
+/// <param name="wrap">Wraps a metric in a <see cref="HotCounter"/>.</param>
+internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, HotCounter> wrap)
 {
-    private readonly HotCounter _puts = tally(families.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
-    private readonly HotCounter _ranges = tally(families.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
-    private readonly HotCounter _rangesAgain = tally(families.CreateCounter("etcd_debugging_mvcc_range_total",
+    private readonly HotCounter _puts = wrap(factory.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
+    private readonly HotCounter _ranges = wrap(factory.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
+    private readonly HotCounter _legacyRanges = wrap(factory.CreateCounter("etcd_debugging_mvcc_range_total",
         "Ranges, also within transactions (older metric name)."));
-    private readonly HotCounter _deletes = tally(families.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
-    private readonly HotCounter _transactions = tally(families.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
-    private readonly HotCounter _events = tally(families.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
-    private readonly HotCounter _renewals = tally(families.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
-    private readonly Gauge _putBytes = families.CreateGauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of keys and values that were put.");
-    private readonly Counter _promoted = families.CreateCounter("etcd_server_learner_promote_successes", "Learners that were promoted.");
-    private readonly Counter _notPromoted = families.CreateCounter("etcd_server_learner_promote_failures", "Refused promotions.", "Reason");
+    private readonly HotCounter _deletes = wrap(factory.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
+    private readonly HotCounter _transactions = wrap(factory.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
+    private readonly HotCounter _events = wrap(factory.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
+    private readonly HotCounter _renewals = wrap(factory.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
+    private readonly Gauge _putBytes = factory.CreateGauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of keys and values that were put.");
+    private readonly Counter _promoted = factory.CreateCounter("etcd_server_learner_promote_successes", "Learners that were promoted.");
+    private readonly Counter _notPromoted = factory.CreateCounter("etcd_server_learner_promote_failures", "Refused promotions.", "Reason");
 
-    private readonly Counter _broken =
-        families.CreateCounter("etcd_network_server_stream_failures_total", "Streams that ended because of a server failure.", "API", "Type");
+    private readonly Counter _streamFailures =
+        factory.CreateCounter("etcd_network_server_stream_failures_total", "Streams that ended because of a server failure.", "API", "Type");
 
     private readonly Histogram _requests =
-        Seconds(families, "etcd_server_request_duration_seconds", "How long requests for keys and leases took.", 0.001, 14, "success", "type");
+        Seconds(factory, "etcd_server_request_duration_seconds", "How long requests for keys and leases took.", 0.001, 14, "success", "type");
 
-    private readonly Histogram _rangeTimes = Seconds(families, "etcd_server_range_duration_seconds", "How long ranges took.", 0.0001, 20, "success");
-    private readonly Histogram _hashes = Seconds(families, "etcd_mvcc_hash_duration_seconds", "How long hashing the store took.", 0.01, 15);
-    private readonly Histogram _revisionHashes = Seconds(families, "etcd_mvcc_hash_rev_duration_seconds",
+    private readonly Histogram _rangeTimes = Seconds(factory, "etcd_server_range_duration_seconds", "How long ranges took.", 0.0001, 20, "success");
+    private readonly Histogram _hashes = Seconds(factory, "etcd_mvcc_hash_duration_seconds", "How long hashing the store took.", 0.01, 15);
+    private readonly Histogram _revisionHashes = Seconds(factory, "etcd_mvcc_hash_rev_duration_seconds",
         "How long hashing the store up to a revision took.", 0.01, 15);
-    private readonly Histogram _snapshots = Seconds(families, "etcd_disk_backend_snapshot_duration_seconds", "How long snapshots took.", 0.01, 17);
-    private readonly Histogram _defragments = Seconds(families, "etcd_disk_backend_defrag_duration_seconds", "How long defrag took.", 0.1, 13);
+    private readonly Histogram _snapshots = Seconds(factory, "etcd_disk_backend_snapshot_duration_seconds", "How long snapshots took.", 0.01, 17);
+    private readonly Histogram _defragments = Seconds(factory, "etcd_disk_backend_defrag_duration_seconds", "How long defrag took.", 0.1, 13);
 
-    public static Histogram Seconds(MetricFactory families, string name, string help, double first, int count, params string[] labels) =>
-        families.CreateHistogram(name, help, labels, new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(first, 2, count) });
+    public static Histogram Seconds(MetricFactory factory, string name, string help, double first, int count, params string[] labels) =>
+        factory.CreateHistogram(name, help, labels, new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(first, 2, count) });
 
     /// <summary>Returns the callback for a method's status code and duration in seconds, or null if no metric needs them.</summary>
-    public Action<StatusCode, double>? For(string method) => method switch
+    public Action<StatusCode, double>? CallbackFor(string method) => method switch
     {
         "Range" => BySuccess(success => _rangeTimes.WithLabels(success)) + BySuccess(success => _requests.WithLabels(success, method)),
         "Put" or "DeleteRange" or "Txn" or "Compact" or "LeaseGrant" or "LeaseRevoke" => BySuccess(success => _requests.WithLabels(success, method)),
-        "Hash" => (_, took) => _hashes.Observe(took),
-        "HashKV" => (_, took) => _revisionHashes.Observe(took),
-        "Snapshot" => (_, took) => _snapshots.Observe(took),
-        "Defragment" => (_, took) => _defragments.Observe(took),
+        "Hash" => (_, seconds) => _hashes.Observe(seconds),
+        "HashKV" => (_, seconds) => _revisionHashes.Observe(seconds),
+        "Snapshot" => (_, seconds) => _snapshots.Observe(seconds),
+        "Defragment" => (_, seconds) => _defragments.Observe(seconds),
         "MemberPromote" => (code, _) => (code == StatusCode.OK ? _promoted : (ICounter)_notPromoted.WithLabels(code.ToString())).Inc(),
-        "Watch" => Broken("watch"),
-        "LeaseKeepAlive" => Broken("lease-keepalive"),
+        "Watch" => StreamFailureCounter("watch"),
+        "LeaseKeepAlive" => StreamFailureCounter("lease-keepalive"),
         _ => null,
     };
 
     /// <summary>Counts the operations in a response.</summary>
     /// <param name="request">The last message of the client.</param>
-    /// <param name="answer">The response.</param>
-    public void Answered(object? request, object? answer)
+    /// <param name="response">The response.</param>
+    public void RecordResponse(object? request, object? response)
     {
-        switch (answer)
+        switch (response)
         {
             case RangeResponse or RangeStreamResponse { RangeResponse.Header: not null }:
                 _ranges.Add();
-                _rangesAgain.Add();
+                _legacyRanges.Add();
                 break;
             case PutResponse when request is PutRequest put:
                 _puts.Add();
@@ -73,18 +73,19 @@ internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, Ho
             case DeleteRangeResponse:
                 _deletes.Add();
                 break;
-            case TxnResponse done when request is TxnRequest asked:
+            case TxnResponse txnResponse when request is TxnRequest txnRequest:
                 _transactions.Add();
-                for (int at = 0; at < done.Responses.Count; at++)
+                for (int index = 0; index < txnResponse.Responses.Count; index++)
                 {
-                    (RequestOp ran, ResponseOp inner) = ((done.Succeeded ? asked.Success : asked.Failure)[at], done.Responses[at]);
-                    Answered(
-                        (object?)ran.RequestPut ?? ran.RequestTxn,
+                    (RequestOp executed, ResponseOp inner) =
+                        ((txnResponse.Succeeded ? txnRequest.Success : txnRequest.Failure)[index], txnResponse.Responses[index]);
+                    RecordResponse(
+                        (object?)executed.RequestPut ?? executed.RequestTxn,
                         inner.ResponsePut ?? inner.ResponseRange ?? inner.ResponseDeleteRange ?? (object)inner.ResponseTxn);
                 }
                 break;
-            case WatchResponse news:
-                _events.Add(news.Events.Count);
+            case WatchResponse watch:
+                _events.Add(watch.Events.Count);
                 break;
             case LeaseKeepAliveResponse { TTL: > 0 }:
                 _renewals.Add();
@@ -94,13 +95,13 @@ internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, Ho
 
     private static Action<StatusCode, double> BySuccess(Func<string, IHistogram> labelled)
     {
-        (IHistogram good, IHistogram bad) = (labelled("true"), labelled("false"));
-        return (code, took) => (code == StatusCode.OK ? good : bad).Observe(took);
+        (IHistogram succeeded, IHistogram failed) = (labelled("true"), labelled("false"));
+        return (code, seconds) => (code == StatusCode.OK ? succeeded : failed).Observe(seconds);
     }
 
-    private Action<StatusCode, double> Broken(string api)
+    private Action<StatusCode, double> StreamFailureCounter(string api)
     {
-        Counter.Child broken = _broken.WithLabels(api, "send");
-        return (code, _) => broken.Inc(code is StatusCode.OK or StatusCode.Cancelled or StatusCode.DeadlineExceeded ? 0 : 1);
+        Counter.Child failures = _streamFailures.WithLabels(api, "send");
+        return (code, _) => failures.Inc(code is StatusCode.OK or StatusCode.Cancelled or StatusCode.DeadlineExceeded ? 0 : 1);
     }
 }

@@ -10,7 +10,7 @@ namespace RaftKv.Etcd.Telemetry;
 internal sealed class PeerProbe(MemberRegistry members, EtcdMetrics metrics, TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -19,8 +19,8 @@ internal sealed class PeerProbe(MemberRegistry members, EtcdMetrics metrics, Tim
         {
             while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
             {
-                foreach (Member other in members.List().Where(member => member.ID != members.Self && member.ClientURLs.Count > 0))
-                    await MeasureAsync(other, stoppingToken).ConfigureAwait(false);
+                foreach (Member peer in members.List().Where(member => member.ID != members.LocalId && member.ClientURLs.Count > 0))
+                    await MeasureAsync(peer, stoppingToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
@@ -29,18 +29,18 @@ internal sealed class PeerProbe(MemberRegistry members, EtcdMetrics metrics, Tim
         }
     }
 
-    private async Task MeasureAsync(Member other, CancellationToken stopping)
+    private async Task MeasureAsync(Member peer, CancellationToken stopping)
     {
-        if (PeerUrl.Address(other.ClientURLs[0]) is not { } address)
+        if (PeerUrl.Address(peer.ClientURLs[0]) is not { } address)
             return;
-        using CancellationTokenSource patience = new(Patience, time);
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, stopping);
+        using CancellationTokenSource timeout = new(ConnectTimeout, time);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
         using Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
         long start = time.GetTimestamp();
         try
         {
-            await socket.ConnectAsync(address, either.Token).ConfigureAwait(false);
-            metrics.Peers.RoundTrip(other.ID, time.GetElapsedTime(start));
+            await socket.ConnectAsync(address, linked.Token).ConfigureAwait(false);
+            metrics.Peers.RoundTrip(peer.ID, time.GetElapsedTime(start));
         }
         catch (Exception e) when (!stopping.IsCancellationRequested && e is SocketException or OperationCanceledException)
         {

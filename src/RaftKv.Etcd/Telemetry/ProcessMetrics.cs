@@ -7,29 +7,29 @@ namespace RaftKv.Etcd.Telemetry;
 /// <summary>The process's resource usage, under the standard Prometheus names.</summary>
 internal static class ProcessMetrics
 {
-    private const string OwnFiles = "/proc/self/fd";
-    private const string OwnLimits = "/proc/self/limits";
+    private const string ProcFdPath = "/proc/self/fd";
+    private const string ProcLimitsPath = "/proc/self/limits";
 
-    public static void Add(MetricFactory families, CollectorRegistry registry)
+    public static void Add(MetricFactory factory, CollectorRegistry registry)
     {
-        Gauge resident = families.CreateGauge("process_resident_memory_bytes", "Resident memory size in bytes.");
-        Gauge @virtual = families.CreateGauge("process_virtual_memory_bytes", "Virtual memory size in bytes.");
-        Counter processor = families.CreateCounter("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.");
-        Gauge start = families.CreateGauge("process_start_time_seconds", "Start time of the process since unix epoch in seconds.");
-        Gauge files = families.CreateGauge("process_open_fds", "Number of open file descriptors.");
-        Gauge filesMax = families.CreateGauge("process_max_fds", "Maximum number of open file descriptors.");
-        Gauge used = families.CreateGauge("os_fd_used", "Open file descriptors.");
-        Gauge limit = families.CreateGauge("os_fd_limit", "The maximum number of open file descriptors.");
+        Gauge resident = factory.CreateGauge("process_resident_memory_bytes", "Resident memory size in bytes.");
+        Gauge @virtual = factory.CreateGauge("process_virtual_memory_bytes", "Virtual memory size in bytes.");
+        Counter cpuSeconds = factory.CreateCounter("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.");
+        Gauge start = factory.CreateGauge("process_start_time_seconds", "Start time of the process since unix epoch in seconds.");
+        Gauge files = factory.CreateGauge("process_open_fds", "Number of open file descriptors.");
+        Gauge filesMax = factory.CreateGauge("process_max_fds", "Maximum number of open file descriptors.");
+        Gauge used = factory.CreateGauge("os_fd_used", "Open file descriptors.");
+        Gauge limit = factory.CreateGauge("os_fd_limit", "The maximum number of open file descriptors.");
         registry.AddBeforeCollectCallback(() =>
         {
             using Process self = Process.GetCurrentProcess();
             resident.Set(self.WorkingSet64);
             @virtual.Set(self.VirtualMemorySize64);
-            processor.IncTo(self.TotalProcessorTime.TotalSeconds);
+            cpuSeconds.IncTo(self.TotalProcessorTime.TotalSeconds);
             start.Set(new DateTimeOffset(self.StartTime).ToUnixTimeMilliseconds() / 1000.0);
-            if (!Directory.Exists(OwnFiles))
+            if (!Directory.Exists(ProcFdPath))
                 return;
-            int open = Directory.EnumerateFileSystemEntries(OwnFiles).Count();
+            int open = Directory.EnumerateFileSystemEntries(ProcFdPath).Count();
             files.Set(open);
             used.Set(open);
             filesMax.Set(FilesMax());
@@ -39,7 +39,7 @@ internal static class ProcessMetrics
 
     private static double FilesMax()
     {
-        string? line = File.ReadLines(OwnLimits).FirstOrDefault(limit => limit.StartsWith("Max open files", StringComparison.Ordinal));
+        string? line = File.ReadLines(ProcLimitsPath).FirstOrDefault(limit => limit.StartsWith("Max open files", StringComparison.Ordinal));
         string? soft = line?.Split(' ', StringSplitOptions.RemoveEmptyEntries).ElementAtOrDefault(3);
         return double.TryParse(soft, CultureInfo.InvariantCulture, out double files) ? files : 0;
     }

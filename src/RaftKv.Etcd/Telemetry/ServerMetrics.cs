@@ -11,9 +11,9 @@ internal sealed class ServerMetrics : IDisposable
     // etcd's threshold for a slow read.
     private const double SlowReadSeconds = 0.5;
 
-    private static readonly ReadOptions Own = new() { Serializable = true };
+    private static readonly ReadOptions LocalRead = new() { Serializable = true };
 
-    private readonly MetricFactory _families;
+    private readonly MetricFactory _factory;
     private readonly KeyValueStore _store;
     private readonly MemberRegistry _members;
     private readonly Gauge _keys;
@@ -21,55 +21,57 @@ internal sealed class ServerMetrics : IDisposable
     private readonly MeterListener _listener = new();
 
     // The handlers for the library's instruments, by instrument name. Each receives the value, the outcome tag and the peer tag.
-    private readonly Dictionary<string, Action<double, string, long>> _followed = [];
-    private readonly List<Action<KeyValueStoreStatus>> _told = [];
+    private readonly Dictionary<string, Action<double, string, long>> _handlers = [];
+    private readonly List<Action<KeyValueStoreStatus>> _publishers = [];
 
-    public ServerMetrics(MetricFactory families, KeyValueStore store, MemberRegistry members, AuthStore users, PeerMetrics peers, EtcdApiOptions api)
+    public ServerMetrics(MetricFactory factory, KeyValueStore store, MemberRegistry members, AuthStore users, PeerMetrics peers, EtcdApiOptions api)
     {
-        (_families, _store, _members) = (families, store, members);
+        (_factory, _store, _members) = (factory, store, members);
         long node = store.Status.NodeId.Value;
         AddState();
         AddStore(api.QuotaBytes);
         AddLeases();
         AddLog();
         AddPeers(peers);
-        _keys = families.CreateGauge("etcd_debugging_mvcc_keys_total", "The number of keys.");
-        _alarms = families.CreateGauge("etcd_debugging_server_alarms", "1 for each active alarm.", "alarm_type", "server_id");
-        Tell("etcd_debugging_auth_revision", "How often users and roles were changed.", status => status.Fault is null ? users.Current.Revision : 0);
-        Label("etcd_server_version", "server_version", () => api.Version);
-        Label("etcd_cluster_version", "cluster_version", () => api.Stated.ToString(2));
-        Label("etcd_server_id", "server_id", () => PeerMetrics.NameOf(members.Self));
+        _keys = factory.CreateGauge("etcd_debugging_mvcc_keys_total", "The number of keys.");
+        _alarms = factory.CreateGauge("etcd_debugging_server_alarms", "1 for each active alarm.", "alarm_type", "server_id");
+        AddGauge(
+            "etcd_debugging_auth_revision", "How often users and roles were changed.", status => status.Fault is null ? users.Current.Revision : 0);
+        AddInfoGauge("etcd_server_version", "server_version", () => api.Version);
+        AddInfoGauge("etcd_cluster_version", "cluster_version", () => api.ReportedVersion.ToString(2));
+        AddInfoGauge("etcd_server_id", "server_id", () => PeerMetrics.NameOf(members.LocalId));
         _listener.InstrumentPublished = (instrument, listener) =>
         {
             // Listen only to this store's instruments, because other stores may run in the same process.
-            if (instrument.Meter.Name is "RaftKv" or "RaftKv.Node" && _followed.TryGetValue(instrument.Name, out Action<double, string, long>? follow)
+            if (instrument.Meter.Name is "RaftKv" or "RaftKv.Node"
+                && _handlers.TryGetValue(instrument.Name, out Action<double, string, long>? handler)
                 && instrument.Meter.Tags?.Any(tag => tag.Key == "raftkv.node" && Equals(tag.Value, node)) == true)
-                listener.EnableMeasurementEvents(instrument, follow);
+                listener.EnableMeasurementEvents(instrument, handler);
         };
-        _listener.SetMeasurementEventCallback<double>(static (_, value, tags, follow) => Follow(follow!, value, tags));
-        _listener.SetMeasurementEventCallback<long>(static (_, value, tags, follow) => Follow(follow!, value, tags));
-        _listener.SetMeasurementEventCallback<int>(static (_, value, tags, follow) => Follow(follow!, value, tags));
+        _listener.SetMeasurementEventCallback<double>(static (_, value, tags, handler) => OnMeasurement(handler!, value, tags));
+        _listener.SetMeasurementEventCallback<long>(static (_, value, tags, handler) => OnMeasurement(handler!, value, tags));
+        _listener.SetMeasurementEventCallback<int>(static (_, value, tags, handler) => OnMeasurement(handler!, value, tags));
         _listener.Start();
     }
 
     public void Dispose() => _listener.Dispose();
 
     /// <summary>Brings the metrics up to date.</summary>
-    public async Task TellAsync(CancellationToken cancellationToken)
+    public async Task PublishAsync(CancellationToken cancellationToken)
     {
         KeyValueStoreStatus status = _store.Status;
-        foreach (Action<KeyValueStoreStatus> tell in _told)
-            tell(status);
+        foreach (Action<KeyValueStoreStatus> publish in _publishers)
+            publish(status);
         _listener.RecordObservableInstruments();
         if (status is not { Fault: null, IsRebuilding: false })
             return;
-        string[][] on = [.. _store.Alarms.Current
+        string[][] active = [.. _store.Alarms.Current
             .Select(alarm => new[] { alarm.Kind.ToString().ToUpperInvariant(), PeerMetrics.NameOf(_members.IdOf(alarm.Member)) })];
-        foreach (string[] alarm in _alarms.GetAllLabelValues().Concat(on).ToArray())
-            _alarms.WithLabels(alarm).Set(on.Any(alarm.SequenceEqual) ? 1 : 0);
+        foreach (string[] alarm in _alarms.GetAllLabelValues().Concat(active).ToArray())
+            _alarms.WithLabels(alarm).Set(active.Any(alarm.SequenceEqual) ? 1 : 0);
         try
         {
-            _keys.Set(await _store.CountAsync(KeyRange.All, Own, cancellationToken).ConfigureAwait(false));
+            _keys.Set(await _store.CountAsync(KeyRange.All, LocalRead, cancellationToken).ConfigureAwait(false));
         }
         catch (RaftKvException)
         {
@@ -80,113 +82,113 @@ internal sealed class ServerMetrics : IDisposable
 
     private void AddState()
     {
-        Tell("etcd_server_has_leader", "Whether the member knows a leader.", status => status.Leader is null ? 0 : 1);
-        Tell("etcd_server_is_leader", "Whether the member is the leader.", status => status.Role == Raft.Role.Leader ? 1 : 0);
-        Tell("etcd_server_is_learner", "Whether the member is a learner.", _ => _members.IsLearner ? 1 : 0);
-        Tell("etcd_server_proposals_committed_total", "The last entry that is committed.", status => status.Committed.Value);
-        Tell("etcd_server_proposals_applied_total", "The last entry that was applied.", status => status.Applied.Value);
-        Gauge pending = _families.CreateGauge("etcd_server_proposals_pending", "Pending writes.");
-        _followed["raftkv.proposals.pending"] = (value, _, _) => pending.Set(value);
-        Counter failed = _families.CreateCounter("etcd_server_proposals_failed_total", "Writes that failed.");
-        _followed["raftkv.proposals"] = (value, outcome, _) => failed.Inc(outcome == "applied" ? 0 : value);
-        Counter reads = _families.CreateCounter("etcd_server_read_indexes_failed_total", "Linearizable reads that failed.");
-        _followed["raftkv.reads"] = (value, outcome, _) => reads.Inc(outcome == "confirmed" ? 0 : value);
-        Counter slow = _families.CreateCounter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited half a second or more.");
-        _followed["raftkv.read.duration"] = (value, _, _) => slow.Inc(value < SlowReadSeconds ? 0 : 1);
-        Counter leaders = _families.CreateCounter("etcd_server_leader_changes_seen_total", "Leader changes seen.");
+        AddGauge("etcd_server_has_leader", "Whether the member knows a leader.", status => status.Leader is null ? 0 : 1);
+        AddGauge("etcd_server_is_leader", "Whether the member is the leader.", status => status.Role == Raft.Role.Leader ? 1 : 0);
+        AddGauge("etcd_server_is_learner", "Whether the member is a learner.", _ => _members.IsLearner ? 1 : 0);
+        AddGauge("etcd_server_proposals_committed_total", "The last entry that is committed.", status => status.Committed.Value);
+        AddGauge("etcd_server_proposals_applied_total", "The last entry that was applied.", status => status.Applied.Value);
+        Gauge pending = _factory.CreateGauge("etcd_server_proposals_pending", "Pending writes.");
+        _handlers["raftkv.proposals.pending"] = (value, _, _) => pending.Set(value);
+        Counter failed = _factory.CreateCounter("etcd_server_proposals_failed_total", "Writes that failed.");
+        _handlers["raftkv.proposals"] = (value, outcome, _) => failed.Inc(outcome == "applied" ? 0 : value);
+        Counter reads = _factory.CreateCounter("etcd_server_read_indexes_failed_total", "Linearizable reads that failed.");
+        _handlers["raftkv.reads"] = (value, outcome, _) => reads.Inc(outcome == "confirmed" ? 0 : value);
+        Counter slow = _factory.CreateCounter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited half a second or more.");
+        _handlers["raftkv.read.duration"] = (value, _, _) => slow.Inc(value < SlowReadSeconds ? 0 : 1);
+        Counter leaders = _factory.CreateCounter("etcd_server_leader_changes_seen_total", "Leader changes seen.");
         leaders.Inc(_store.Leader is null ? 0 : 1);
-        _followed["raftkv.leader.changes"] = (value, _, _) => leaders.Inc(value);
+        _handlers["raftkv.leader.changes"] = (value, _, _) => leaders.Inc(value);
     }
 
     private void AddStore(long quota)
     {
-        Tell("etcd_server_quota_backend_bytes", "The store's quota.", _ => quota);
-        Tell("etcd_mvcc_db_total_size_in_bytes", "The size of the store's file.", status => status.StoreBytes);
-        Tell("etcd_mvcc_db_total_size_in_use_in_bytes", "The part of the store's file that is in use.", status => status.StoreBytesUsed);
-        Tell("etcd_debugging_mvcc_current_revision", "The newest revision.", status => status.Revision);
-        Tell("etcd_debugging_mvcc_compact_revision", "The last revision that was compacted.",
+        AddGauge("etcd_server_quota_backend_bytes", "The store's quota.", _ => quota);
+        AddGauge("etcd_mvcc_db_total_size_in_bytes", "The size of the store's file.", status => status.StoreBytes);
+        AddGauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The part of the store's file that is in use.", status => status.StoreBytesUsed);
+        AddGauge("etcd_debugging_mvcc_current_revision", "The newest revision.", status => status.Revision);
+        AddGauge("etcd_debugging_mvcc_compact_revision", "The last revision that was compacted.",
             status => status.CompactedRevision == 0 ? -1 : status.CompactedRevision);
         (long Revision, long At) compacted = (_store.Status.CompactedRevision, 0);
-        Tell("etcd_debugging_mvcc_db_compaction_last", "The time of the first scrape after the last compaction, in seconds since 1970.",
+        AddGauge("etcd_debugging_mvcc_db_compaction_last", "The time of the first scrape after the last compaction, in seconds since 1970.",
             status => compacted.Revision == status.CompactedRevision
                 ? compacted.At
                 : (compacted = (status.CompactedRevision, TimeProvider.System.GetUtcNow().ToUnixTimeSeconds())).At);
-        Tell("etcd_debugging_mvcc_pending_events_total", "Always 0: nothing is queued for a watch.", _ => 0);
+        AddGauge("etcd_debugging_mvcc_pending_events_total", "Always 0: nothing is queued for a watch.", _ => 0);
         if (_store.BackupStatus is not null)
         {
-            Tell("raftkv_backup_age_seconds", "How old the last good backup is.", _ => _store.BackupStatus!.Age.TotalSeconds);
-            Tell("raftkv_backup_failing", "Whether saving backups fails.", _ => _store.BackupStatus!.Failure is null ? 0 : 1);
+            AddGauge("raftkv_backup_age_seconds", "How old the last good backup is.", _ => _store.BackupStatus!.Age.TotalSeconds);
+            AddGauge("raftkv_backup_failing", "Whether saving backups fails.", _ => _store.BackupStatus!.Failure is null ? 0 : 1);
         }
-        Tell("etcd_disk_defrag_inflight", "Always 0: space is reclaimed in the background.", _ => 0);
+        AddGauge("etcd_disk_defrag_inflight", "Always 0: space is reclaimed in the background.", _ => 0);
         Histogram commits = Durations("etcd_disk_backend_commit_duration_seconds", "How long a batch took in the store.");
-        _followed["raftkv.apply.duration"] = (value, _, _) => commits.Observe(value);
+        _handlers["raftkv.apply.duration"] = (value, _, _) => commits.Observe(value);
     }
 
     private void AddLeases()
     {
-        Counter granted = _families.CreateCounter("etcd_debugging_lease_granted_total", "Leases that were granted.");
-        Histogram times = OperationMetrics.Seconds(_families, "etcd_debugging_lease_ttl_total",
+        Counter granted = _factory.CreateCounter("etcd_debugging_lease_granted_total", "Leases that were granted.");
+        Histogram times = OperationMetrics.Seconds(_factory, "etcd_debugging_lease_ttl_total",
             "The time to live of granted leases, in seconds.", 1, 24);
-        _followed["raftkv.lease.granted"] = (value, _, _) =>
+        _handlers["raftkv.lease.granted"] = (value, _, _) =>
         {
             granted.Inc();
             times.Observe(value);
         };
-        Counter ended = _families.CreateCounter("etcd_debugging_lease_revoked_total", "Leases that were revoked or expired.");
-        _followed["raftkv.lease.ended"] = (value, _, _) => ended.Inc(value);
-        Counter expired = _families.CreateCounter("etcd_debugging_server_lease_expired_total",
+        Counter ended = _factory.CreateCounter("etcd_debugging_lease_revoked_total", "Leases that were revoked or expired.");
+        _handlers["raftkv.lease.ended"] = (value, _, _) => ended.Inc(value);
+        Counter expired = _factory.CreateCounter("etcd_debugging_server_lease_expired_total",
             "Leases that expired while this member was the leader.");
-        _followed["raftkv.lease.expired"] = (value, _, _) => expired.IncTo(value);
+        _handlers["raftkv.lease.expired"] = (value, _, _) => expired.IncTo(value);
     }
 
     private void AddLog()
     {
         Histogram flushes = Durations("etcd_disk_wal_fsync_duration_seconds", "How long a write of the log with its flush took.");
         Histogram writes = Durations("etcd_disk_wal_write_duration_seconds", "How long a write of the log took, including its flush.");
-        _followed["raftkv.log.write.duration"] = (value, _, _) =>
+        _handlers["raftkv.log.write.duration"] = (value, _, _) =>
         {
             flushes.Observe(value);
             writes.Observe(value);
         };
-        Gauge bytes = _families.CreateGauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log.");
-        _followed["raftkv.log.write.size"] = (value, _, _) => bytes.Inc(value);
+        Gauge bytes = _factory.CreateGauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log.");
+        _handlers["raftkv.log.write.size"] = (value, _, _) => bytes.Inc(value);
     }
 
     private void AddPeers(PeerMetrics peers)
     {
-        _followed["raftkv.peer.sent"] = (value, _, peer) => peers.Sent(peer, (long)value);
-        _followed["raftkv.peer.received"] = (value, _, peer) => peers.Received(peer, (long)value);
-        _followed["raftkv.peer.drops"] = (_, _, peer) => peers.Failed(peer);
-        Counter taken = _families.CreateCounter("etcd_network_snapshot_receive_success", "Snapshots received from another member.", "From");
-        Counter failed = _families.CreateCounter("etcd_network_snapshot_receive_failures", "Snapshots that could not be received.", "From");
+        _handlers["raftkv.peer.sent"] = (value, _, peer) => peers.Sent(peer, (long)value);
+        _handlers["raftkv.peer.received"] = (value, _, peer) => peers.Received(peer, (long)value);
+        _handlers["raftkv.peer.drops"] = (_, _, peer) => peers.Failed(peer);
+        Counter received = _factory.CreateCounter("etcd_network_snapshot_receive_success", "Snapshots received from another member.", "From");
+        Counter failed = _factory.CreateCounter("etcd_network_snapshot_receive_failures", "Snapshots that could not be received.", "From");
         long[] counts = [0, 0];
-        _followed["raftkv.state.fetched"] = (_, outcome, _) => Interlocked.Increment(ref counts[outcome == "installed" ? 0 : 1]);
+        _handlers["raftkv.state.fetched"] = (_, outcome, _) => Interlocked.Increment(ref counts[outcome == "installed" ? 0 : 1]);
         // "0" is etcd's label for an unknown sender.
-        _told.Add(_ => taken.WithLabels("0").IncTo(counts[0]));
-        _told.Add(_ => failed.WithLabels("0").IncTo(counts[1]));
+        _publishers.Add(_ => received.WithLabels("0").IncTo(counts[0]));
+        _publishers.Add(_ => failed.WithLabels("0").IncTo(counts[1]));
     }
 
-    private void Tell(string name, string help, Func<KeyValueStoreStatus, double> value)
+    private void AddGauge(string name, string help, Func<KeyValueStoreStatus, double> value)
     {
-        Gauge gauge = _families.CreateGauge(name, help);
-        _told.Add(status => gauge.Set(value(status)));
+        Gauge gauge = _factory.CreateGauge(name, help);
+        _publishers.Add(status => gauge.Set(value(status)));
     }
 
     // The label is evaluated at each scrape, because a joining member learns its ID after startup.
-    private void Label(string name, string label, Func<string> value)
+    private void AddInfoGauge(string name, string label, Func<string> value)
     {
-        Gauge gauge = _families.CreateGauge(name, $"Always 1; the label {label} has the value.", label);
-        _told.Add(_ =>
+        Gauge gauge = _factory.CreateGauge(name, $"Always 1; the label {label} has the value.", label);
+        _publishers.Add(_ =>
         {
-            string now = value();
-            foreach (string[] former in gauge.GetAllLabelValues().Where(labels => labels[0] != now).ToArray())
-                gauge.RemoveLabelled(former);
-            gauge.WithLabels(now).Set(1);
+            string current = value();
+            foreach (string[] stale in gauge.GetAllLabelValues().Where(labels => labels[0] != current).ToArray())
+                gauge.RemoveLabelled(stale);
+            gauge.WithLabels(current).Set(1);
         });
     }
 
     // Runs on the thread that records the measurement.
-    private static void Follow(object follow, double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
+    private static void OnMeasurement(object handler, double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
         (string outcome, long peer) = ("", 0);
         foreach ((string name, object? tag) in tags)
@@ -196,8 +198,8 @@ internal sealed class ServerMetrics : IDisposable
             else if (name == "raftkv.peer" && tag is long number)
                 peer = number;
         }
-        ((Action<double, string, long>)follow)(value, outcome, peer);
+        ((Action<double, string, long>)handler)(value, outcome, peer);
     }
 
-    private Histogram Durations(string name, string help) => OperationMetrics.Seconds(_families, name, help, 0.001, 14);
+    private Histogram Durations(string name, string help) => OperationMetrics.Seconds(_factory, name, help, 0.001, 14);
 }

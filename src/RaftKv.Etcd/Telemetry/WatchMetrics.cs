@@ -4,22 +4,22 @@ using Prometheus;
 namespace RaftKv.Etcd.Telemetry;
 
 /// <summary>The watch stream metrics, under the names that etcd dashboards use.</summary>
-internal sealed class WatchMetrics(MetricFactory families)
+internal sealed class WatchMetrics(MetricFactory factory)
 {
-    private readonly Gauge _streams = families.CreateGauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.");
-    private readonly Gauge _watches = families.CreateGauge("etcd_debugging_mvcc_watcher_total", "Active watches.");
-    private readonly Gauge _slow = families.CreateGauge("etcd_debugging_mvcc_slow_watcher_total", "Watches on streams that are behind.");
-    private readonly ConcurrentDictionary<Func<(int Watches, bool IsSlow)>, bool> _open = [];
+    private readonly Gauge _streams = factory.CreateGauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.");
+    private readonly Gauge _watches = factory.CreateGauge("etcd_debugging_mvcc_watcher_total", "Active watches.");
+    private readonly Gauge _slow = factory.CreateGauge("etcd_debugging_mvcc_slow_watcher_total", "Watches on streams that are behind.");
+    private readonly ConcurrentDictionary<Func<(int Watches, bool IsSlow)>, bool> _openStreams = [];
 
     /// <summary>Registers a stream's callback, which reports the stream's state at scrape time.</summary>
-    public void Add(Func<(int Watches, bool IsSlow)> stream) => _open.TryAdd(stream, true);
+    public void Add(Func<(int Watches, bool IsSlow)> stream) => _openStreams.TryAdd(stream, true);
 
-    public void Remove(Func<(int Watches, bool IsSlow)> stream) => _open.TryRemove(stream, out _);
+    public void Remove(Func<(int Watches, bool IsSlow)> stream) => _openStreams.TryRemove(stream, out _);
 
     /// <summary>Brings the metrics up to date.</summary>
-    public void Tell()
+    public void Publish()
     {
-        (int Watches, bool IsSlow)[] streams = [.. _open.Keys.Select(look => look())];
+        (int Watches, bool IsSlow)[] streams = [.. _openStreams.Keys.Select(getStats => getStats())];
         _streams.Set(streams.Length);
         _watches.Set(streams.Sum(stream => stream.Watches));
         _slow.Set(streams.Sum(stream => stream.IsSlow ? stream.Watches : 0));

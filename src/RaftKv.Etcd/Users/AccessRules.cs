@@ -9,18 +9,18 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Defines the permissions that each request needs.</summary>
-internal sealed class AccessRules(Access access, ConfidentialAccess confidential, KeyValueStore store, IOptions<EtcdApiOptions> options)
+internal sealed class AccessRules(AccessChecker access, ConfidentialAccess confidential, KeyValueStore store, IOptions<EtcdApiOptions> options)
 {
     /// <summary>Whether authentication is on.</summary>
-    public bool AreOn => access.IsOn;
+    public bool IsAuthEnabled => access.IsAuthEnabled;
 
-    /// <inheritdoc cref="Access.Pin"/>
+    /// <inheritdoc cref="AccessChecker.Pin"/>
     public AccessRules Pin(ServerCallContext context) => new(access.Pin(context), confidential, store, options);
 
     /// <summary>Rejects a request if its user lacks a required permission.</summary>
     public async ValueTask CheckAsync(ServerCallContext context, object request)
     {
-        if (!access.IsOn)
+        if (!access.IsAuthEnabled)
         {
             if (!confidential.Restricts(context))
                 return;
@@ -32,13 +32,13 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
                 CheckKeys(context, request);
                 break;
             case DeclareCacheRequest cache:
-                access.Require(context, Kind.Write, cache.KeyPrefix, Conversions.Bytes(KeyRange.Prefix(cache.KeyPrefix.Memory).End ?? new byte[1]));
+                access.Require(context, Kind.Write, cache.KeyPrefix, WireConverter.Bytes(KeyRange.Prefix(cache.KeyPrefix.Memory).End ?? new byte[1]));
                 break;
             case LeaseRevokeRequest revoke:
                 await CheckLeaseAsync(context, revoke.ID, Kind.Write).ConfigureAwait(false);
                 break;
-            case LeaseTimeToLiveRequest { Keys: true } look:
-                await CheckLeaseAsync(context, look.ID, Kind.Read).ConfigureAwait(false);
+            case LeaseTimeToLiveRequest { Keys: true } query:
+                await CheckLeaseAsync(context, query.ID, Kind.Read).ConfigureAwait(false);
                 break;
             case LeaseGrantRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or StatusRequest or OpenSessionRequest
                 or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }:
@@ -49,11 +49,11 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
                 break;
             // Anyone may log in and check the health. Users may read their own account and roles.
             case AuthenticateRequest or Grpc.Health.V1.HealthCheckRequest:
-            case AuthStatusRequest when options.Value.Stated.Minor >= 7:
+            case AuthStatusRequest when options.Value.ReportedVersion.Minor >= 7:
                 break;
-            case AuthUserGetRequest user when access.Is(context, user.Name, null):
+            case AuthUserGetRequest user when access.IsRootOrMatches(context, user.Name, null):
                 break;
-            case AuthRoleGetRequest role when access.Is(context, null, role.Role):
+            case AuthRoleGetRequest role when access.IsRootOrMatches(context, null, role.Role):
                 break;
             default:
                 access.RequireRoot(context);
@@ -64,37 +64,37 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
     }
 
     /// <summary>Rejects a lease request unless the user has the permission for all keys attached to the lease.</summary>
-    public async ValueTask CheckLeaseAsync(ServerCallContext context, long lease, Kind right)
+    public async ValueTask CheckLeaseAsync(ServerCallContext context, long lease, Kind permission)
     {
         // Skip the lookup for root, because a lease may have many keys.
-        if (lease == 0 || (access.IsOn ? access.Is(context, user: null, AuthStore.Root) : !confidential.Restricts(context)))
+        if (lease == 0 || (access.IsAuthEnabled ? access.IsRootOrMatches(context, user: null, AuthStore.Root) : !confidential.Restricts(context)))
             return;
         if (await store.Leases.GetAsync(lease, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } found)
             return;
         foreach (ReadOnlyMemory<byte> key in found.Keys)
-            access.Require(context, right, Conversions.Bytes(key), ByteString.Empty);
+            access.Require(context, permission, WireConverter.Bytes(key), ByteString.Empty);
     }
 
     private void CheckKeys(ServerCallContext context, object request)
     {
-        foreach ((Kind right, ByteString key, ByteString rangeEnd) in RequestedKeys.Of(request))
-            access.Require(context, right, key, rangeEnd);
+        foreach ((Kind permission, ByteString key, ByteString rangeEnd) in RequestedKeys.Of(request))
+            access.Require(context, permission, key, rangeEnd);
     }
 
     private void CheckLockOrElection(ServerCallContext context, object request)
     {
         (ByteString keys, bool isName, bool writes) = request switch
         {
-            LockRequest taken => (taken.Name, true, true),
+            LockRequest acquire => (acquire.Name, true, true),
             CampaignRequest campaign => (campaign.Name, true, true),
             LeaderRequest leader => (leader.Name, true, false),
-            UnlockRequest given => (given.Key, false, true),
+            UnlockRequest unlock => (unlock.Key, false, true),
             ProclaimRequest proclaim => (proclaim.Leader?.Key ?? ByteString.Empty, false, true),
             _ => (((ResignRequest)request).Leader?.Key ?? ByteString.Empty, false, true),
         };
-        KeyRange range = isName ? ElectionKeys.Under(keys.Memory) : KeyRange.Single(keys.Memory);
-        ByteString end = isName ? Conversions.Bytes(range.End ?? new byte[1]) : ByteString.Empty;
-        ByteString start = Conversions.Bytes(range.Start);
+        KeyRange range = isName ? ElectionKeys.KeysUnder(keys.Memory) : KeyRange.Single(keys.Memory);
+        ByteString end = isName ? WireConverter.Bytes(range.End ?? new byte[1]) : ByteString.Empty;
+        ByteString start = WireConverter.Bytes(range.Start);
         if (writes)
             access.Require(context, Kind.Write, start, end);
         // All requests except Unlock also read the key.

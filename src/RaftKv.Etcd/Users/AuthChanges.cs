@@ -103,9 +103,9 @@ internal static class AuthChanges
     public static void GrantPermission(AuthData data, string name, Permission granted)
     {
         Role role = AuthStore.FindRole(data, name) ?? throw EtcdStatus.RoleNotFound.Error();
-        Permission[] kept = [.. role.KeyPermission.Where(other => other.Key != granted.Key || other.RangeEnd != granted.RangeEnd)];
+        Permission[] otherRanges = [.. role.KeyPermission.Where(other => other.Key != granted.Key || other.RangeEnd != granted.RangeEnd)];
         role.KeyPermission.Clear();
-        role.KeyPermission.AddRange(kept.Append(granted).OrderBy(permission => permission.Key, Permissions.Bytewise));
+        role.KeyPermission.AddRange(otherRanges.Append(granted).OrderBy(permission => permission.Key, Permissions.Bytewise));
         // etcd counts this as a change even if the role had the permission.
         data.Revision++;
     }

@@ -42,7 +42,7 @@ internal sealed class AuthStore(KeyValueStore store)
         cancellationToken);
 
     /// <summary>Generates the token signing secret for a state that was imported without one.</summary>
-    public Task SealAsync(CancellationToken cancellationToken) =>
+    public Task EnsureSecretAsync(CancellationToken cancellationToken) =>
         Current is { Revision: > 1, Secret.IsEmpty: true } ? ChangeAsync(static _ => { }, cancellationToken) : Task.CompletedTask;
 
     public static User? FindUser(AuthData data, string name) => data.Users.FirstOrDefault(user => user.Name.ToStringUtf8() == name);

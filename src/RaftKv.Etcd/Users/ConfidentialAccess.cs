@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Users;
 /// While authentication is disabled, protects the application's confidential keys from clients that have neither a certificate nor the application's
 /// authorization.
 /// </summary>
-internal sealed class ConfidentialAccess(IEnumerable<ConfidentialPrefix> marked, IOptions<EtcdApiOptions> options)
+internal sealed class ConfidentialAccess(IEnumerable<ConfidentialPrefix> prefixes, IOptions<EtcdApiOptions> options)
 {
     private static readonly Status Refusal = new(
         StatusCode.PermissionDenied,
@@ -20,7 +20,7 @@ internal sealed class ConfidentialAccess(IEnumerable<ConfidentialPrefix> marked,
 
     private readonly ConfidentialKeys _keys = options.Value.ServesConfidentialKeys
         ? ConfidentialKeys.None
-        : new ConfidentialKeys(marked.Where(static keys => keys.StoreKey is null).Select(static keys => keys.Prefix));
+        : new ConfidentialKeys(prefixes.Where(static keys => keys.StoreKey is null).Select(static keys => keys.Prefix));
 
     /// <summary>Whether confidential keys exist and the call's client may not access them.</summary>
     public bool Restricts(ServerCallContext context)
@@ -34,7 +34,7 @@ internal sealed class ConfidentialAccess(IEnumerable<ConfidentialPrefix> marked,
     /// <summary>Rejects a restricted client's range if it overlaps a confidential prefix.</summary>
     public void Require(ServerCallContext context, ByteString key, ByteString rangeEnd)
     {
-        if (Restricts(context) && _keys.Overlaps(Conversions.Range(key, rangeEnd)))
+        if (Restricts(context) && _keys.Overlaps(WireConverter.Range(key, rangeEnd)))
             throw new RpcException(Refusal);
     }
 

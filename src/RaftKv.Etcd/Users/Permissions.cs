@@ -15,39 +15,39 @@ internal static class Permissions
     private static readonly ByteString Zero = ByteString.CopyFrom(0);
 
     /// <summary>Whether a user has a permission for a range of keys.</summary>
-    public static bool Allow(AuthData data, User user, Kind wanted, ByteString key, ByteString rangeEnd)
+    public static bool Allow(AuthData data, User user, Kind needed, ByteString key, ByteString rangeEnd)
     {
         IEnumerable<Role> roles = user.Roles.Select(role => AuthStore.FindRole(data, role)).OfType<Role>();
-        return user.Roles.Contains(AuthStore.Root) || Cover(roles.SelectMany(role => role.KeyPermission), wanted, key, rangeEnd);
+        return user.Roles.Contains(AuthStore.Root) || Cover(roles.SelectMany(role => role.KeyPermission), needed, key, rangeEnd);
     }
 
     /// <param name="granted">What the roles allow.</param>
-    /// <param name="wanted">Reading or writing.</param>
+    /// <param name="needed">Reading or writing.</param>
     /// <param name="key">The first key.</param>
     /// <param name="rangeEnd">As in a request: empty for one key, one zero byte for no end.</param>
-    public static bool Cover(IEnumerable<Permission> granted, Kind wanted, ByteString key, ByteString rangeEnd)
+    public static bool Cover(IEnumerable<Permission> granted, Kind needed, ByteString key, ByteString rangeEnd)
     {
         // The start of the part that is not covered yet.
-        byte[]? from = key.ToByteArray();
+        byte[]? uncoveredStart = key.ToByteArray();
         byte[]? end = End(key, rangeEnd);
-        foreach (Permission permission in granted.Where(permission => permission.PermType == wanted || permission.PermType == Kind.Readwrite)
+        foreach (Permission permission in granted.Where(permission => permission.PermType == needed || permission.PermType == Kind.Readwrite)
             .OrderBy(permission => permission.Key, Bytewise))
         {
-            if (permission.Key.Span.SequenceCompareTo(from) > 0)
+            if (permission.Key.Span.SequenceCompareTo(uncoveredStart) > 0)
                 return false;
-            byte[]? reach = End(permission.Key, permission.RangeEnd);
-            if (reach is null)
+            byte[]? grantEnd = End(permission.Key, permission.RangeEnd);
+            if (grantEnd is null)
                 return true;
-            if (reach.AsSpan().SequenceCompareTo(from) > 0)
-                from = reach;
-            if (end is not null && from.AsSpan().SequenceCompareTo(end) >= 0)
+            if (grantEnd.AsSpan().SequenceCompareTo(uncoveredStart) > 0)
+                uncoveredStart = grantEnd;
+            if (end is not null && uncoveredStart.AsSpan().SequenceCompareTo(end) >= 0)
                 return true;
         }
         return false;
     }
 
     /// <summary>Whether a key and a range end form a valid range. Permissions can be granted only for valid ranges.</summary>
-    public static bool IsRange(ByteString key, ByteString rangeEnd) =>
+    public static bool IsValidRange(ByteString key, ByteString rangeEnd) =>
         !key.IsEmpty && (rangeEnd.IsEmpty || rangeEnd == Zero || key.Span.SequenceCompareTo(rangeEnd.Span) < 0);
 
     private static byte[]? End(ByteString key, ByteString rangeEnd)

@@ -16,9 +16,9 @@ internal static class RequestedKeys
             case RangeRequest range:
                 return [(Kind.Read, range.Key, range.RangeEnd)];
             case PutRequest put:
-                return Written(put.Key, ByteString.Empty, put.PrevKv);
+                return WritePermissions(put.Key, ByteString.Empty, put.PrevKv);
             case DeleteRangeRequest delete:
-                return Written(delete.Key, delete.RangeEnd, delete.PrevKv);
+                return WritePermissions(delete.Key, delete.RangeEnd, delete.PrevKv);
             case TxnRequest transaction:
                 return transaction.Compare.Select(compare => (Kind.Read, compare.Key, compare.RangeEnd))
                     .Concat(transaction.Success.Concat(transaction.Failure).SelectMany(operation => Of(Inner(operation))));
@@ -32,13 +32,14 @@ internal static class RequestedKeys
     {
         PutRequest put => [put.Lease],
         TxnRequest transaction => transaction.Success.Concat(transaction.Failure).SelectMany(operation => LeasesOf(Inner(operation))).Distinct(),
-        LockRequest taken => [taken.Lease],
+        LockRequest acquire => [acquire.Lease],
         CampaignRequest campaign => [campaign.Lease],
         ProclaimRequest { Leader: { } leader } => [leader.Lease],
         _ => [],
     };
 
-    private static IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> Written(ByteString key, ByteString rangeEnd, bool isRead) =>
+    private static IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> WritePermissions(
+        ByteString key, ByteString rangeEnd, bool isRead) =>
         isRead ? [(Kind.Write, key, rangeEnd), (Kind.Read, key, rangeEnd)] : [(Kind.Write, key, rangeEnd)];
 
     private static object Inner(RequestOp operation) => operation.RequestCase switch

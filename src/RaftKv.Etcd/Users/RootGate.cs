@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Users;
 /// <remarks>
 /// The browser prompts for a name and a password. A cookie then holds a token, which avoids a slow password check on every request.
 /// </remarks>
-internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn, KeyValueStore store, ILoggerFactory loggers)
+internal sealed class RootGate(AuthStore auth, ITokenProvider tokens, SignIn signIn, KeyValueStore store, ILoggerFactory loggers)
 {
     private const string Cookie = "raftkv-token";
     private const string Scheme = "Basic ";
@@ -19,7 +19,7 @@ internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn, Ke
     private readonly AuditTrail _audit = store.CreateAuditTrail(loggers);
 
     /// <summary>Passes the request on, or responds with 401 to ask for credentials.</summary>
-    public async Task PassAsync(HttpContext context, RequestDelegate next)
+    public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
         AuthData data = auth.Current;
         string? user = data.Enabled
@@ -87,8 +87,8 @@ internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn, Ke
         if (!header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
             || !Convert.TryFromBase64String(header[Scheme.Length..], decoded, out int length))
             return null;
-        string both = Encoding.UTF8.GetString(decoded, 0, length);
-        int colon = both.IndexOf(':', StringComparison.Ordinal);
-        return colon < 0 ? null : (both[..colon], both[(colon + 1)..]);
+        string credentials = Encoding.UTF8.GetString(decoded, 0, length);
+        int colon = credentials.IndexOf(':', StringComparison.Ordinal);
+        return colon < 0 ? null : (credentials[..colon], credentials[(colon + 1)..]);
     }
 }

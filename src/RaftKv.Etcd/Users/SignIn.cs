@@ -6,7 +6,7 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Verifies a user's password and issues a token.</summary>
-internal sealed class SignIn(AuthStore auth, ITokens tokens)
+internal sealed class SignIn(AuthStore auth, ITokenProvider tokens)
 {
     /// <exception cref="RpcException">Authentication is disabled, or the name or password is wrong.</exception>
     public async Task<string> IssueAsync(string name, string password, CancellationToken cancellationToken)
@@ -16,7 +16,7 @@ internal sealed class SignIn(AuthStore auth, ITokens tokens)
             throw EtcdStatus.AuthNotEnabled.Error();
         User user = AuthStore.FindUser(data, name) ?? throw EtcdStatus.AuthFailed.Error();
         if (user.Options?.NoPassword == true)
-            throw EtcdStatus.PasswordForNone.Error();
+            throw EtcdStatus.NoPasswordUser.Error();
         string hash = user.Password.ToStringUtf8();
         // bcrypt is slow by design, so it runs in a separate task.
         if (!await Task.Run(() => Matches(password, hash), cancellationToken).ConfigureAwait(false))

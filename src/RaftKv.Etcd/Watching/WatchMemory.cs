@@ -12,8 +12,8 @@ namespace RaftKv.Etcd.Watching;
 /// </summary>
 internal sealed class WatchMemory(ResponseMemory memory, ServerCallContext context)
 {
-    private Reservation? _held;
-    private long _wanted;
+    private MemoryReservation? _reservation;
+    private long _neededBytes;
 
     /// <summary>The maximum size of a batch. It is small enough that many streams can hold one at the same time.</summary>
     public int BatchBytes => (int)Math.Clamp(memory.Pool.BytesMax / 256, 32 * 1024, 1024 * 1024);
@@ -24,43 +24,43 @@ internal sealed class WatchMemory(ResponseMemory memory, ServerCallContext conte
     /// <summary>Begins a turn. If the previous turn lacked memory, this waits for it without a timeout.</summary>
     public async ValueTask BeginAsync(CancellationToken cancellationToken)
     {
-        if (_wanted > 0)
-            Hold(await memory.Pool.ReserveAsync(_wanted, TimeSpan.MaxValue, cancellationToken).ConfigureAwait(false));
+        if (_neededBytes > 0)
+            SetReservation(await memory.Pool.ReserveAsync(_neededBytes, TimeSpan.MaxValue, cancellationToken).ConfigureAwait(false));
     }
 
     /// <summary>Reads the next notification of any watch. Returns false if there is none, or no memory for it.</summary>
-    public bool TryRead(WatchSet watches, [NotNullWhen(true)] out WatchNews? news)
+    public bool TryRead(WatchSet watches, [NotNullWhen(true)] out WatchNews? notification)
     {
-        news = null;
+        notification = null;
         if (IsFull || !watches.TryRead(out WatchNews? read))
             return false;
         if (read.Batch is { } batch && ResponseMemory.Bytes(batch) is > CallMemory.SmallBytes and long bytes)
         {
             IsFull = true;
             long cost = ResponseMemory.Cost(context, bytes);
-            if (_held is null && memory.Pool.TryReserve(cost) is { } free)
-                Hold(free);
-            _wanted = _held?.Bytes >= cost ? 0 : Math.Max(_wanted, cost);
-            if (_wanted > 0)
+            if (_reservation is null && memory.Pool.TryReserve(cost) is { } reserved)
+                SetReservation(reserved);
+            _neededBytes = _reservation?.Bytes >= cost ? 0 : Math.Max(_neededBytes, cost);
+            if (_neededBytes > 0)
             {
                 watches.PutBack(read);
                 return false;
             }
         }
-        news = read;
+        notification = read;
         return true;
     }
 
     /// <summary>Ends the turn.</summary>
     public void End()
     {
-        _held?.Dispose();
-        (_held, _wanted, IsFull) = (null, IsFull ? _wanted : 0, false);
+        _reservation?.Dispose();
+        (_reservation, _neededBytes, IsFull) = (null, IsFull ? _neededBytes : 0, false);
     }
 
-    private void Hold(Reservation held)
+    private void SetReservation(MemoryReservation reservation)
     {
-        _held = held;
-        held.AwaitClient(context.Http().Abort);
+        _reservation = reservation;
+        reservation.BeginClientWait(context.Http().Abort);
     }
 }

@@ -6,26 +6,26 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Watching;
 
 /// <summary>Checks that a watch may read its keys: when it is created, and again after users or roles have changed.</summary>
-internal sealed class WatchPermission(Access access, CallAudit audit, ServerCallContext context, WatchCreateRequest request)
+internal sealed class WatchPermission(AccessChecker access, CallAudit audit, ServerCallContext context, WatchCreateRequest request)
 {
-    private readonly Access _access = access.Pin(context);
-    private object? _allowedAt;
+    private readonly AccessChecker _access = access.Pin(context);
+    private object? _allowedVersion;
 
     /// <summary>Returns why the watch is denied, or null if it is allowed. A denial is recorded in the audit trail.</summary>
     public string? FindDenial()
     {
         object version = _access.Version;
-        if (ReferenceEquals(version, _allowedAt))
+        if (ReferenceEquals(version, _allowedVersion))
             return null;
         try
         {
             _access.Require(context, Permission.Types.Type.Read, request.Key, request.RangeEnd);
-            _allowedAt = version;
+            _allowedVersion = version;
             return null;
         }
         catch (RpcException e)
         {
-            audit.Deny(context, request, e.Status, _access.PinnedName);
+            audit.RecordDenial(context, request, e.Status, _access.PinnedName);
             // The format in which etcd's Go client prints errors.
             return $"rpc error: code = {e.StatusCode} desc = {e.Status.Detail}";
         }

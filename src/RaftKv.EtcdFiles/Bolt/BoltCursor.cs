@@ -20,7 +20,7 @@ public sealed class BoltCursor
     // A page on the cursor's path, or the inline leaf of a small bucket.
     private sealed class Node(byte[] bytes, int start, int length, long page, bool isLeaf, int count)
     {
-        public int At { get; set; } = -1;
+        public int Index { get; set; } = -1;
 
         public ReadOnlySpan<byte> Bytes => bytes.AsSpan(start, length);
 
@@ -44,7 +44,7 @@ public sealed class BoltCursor
     {
         get
         {
-            (int start, int keyLength, int valueLength) = Leaf(_path[^1]);
+            (int start, int keyLength, int valueLength) = ReadLeafElement(_path[^1]);
             return _path[^1].Bytes.Slice(start + keyLength, valueLength);
         }
     }
@@ -56,7 +56,7 @@ public sealed class BoltCursor
         while (_path.Count > 0)
         {
             Node node = _path[^1];
-            if (++node.At >= node.Count)
+            if (++node.Index >= node.Count)
             {
                 _path.RemoveAt(_path.Count - 1);
                 continue;
@@ -66,14 +66,14 @@ public sealed class BoltCursor
                 Descend(BinaryPrimitives.ReadInt64LittleEndian(Element(node)[8..]));
                 continue;
             }
-            Take(node);
+            LoadKey(node);
             return true;
         }
         return false;
     }
 
     /// <summary>Opens a cursor on the bucket that the current entry refers to.</summary>
-    internal BoltCursor Enter()
+    internal BoltCursor OpenBucket()
     {
         Node node = _path[^1];
         ReadOnlySpan<byte> value = Value;
@@ -113,9 +113,9 @@ public sealed class BoltCursor
         return new Node(bytes, 0, length, page, kind == BoltFormat.LeafPage, count);
     }
 
-    private void Take(Node node)
+    private void LoadKey(Node node)
     {
-        (int start, int keyLength, _) = Leaf(node);
+        (int start, int keyLength, _) = ReadLeafElement(node);
         ReadOnlySpan<byte> key = node.Bytes.Slice(start, keyLength);
         if (_lastLength >= 0 && key.SequenceCompareTo(Key) <= 0)
             throw _file.Damaged(node.Page, "has keys that are not in order");
@@ -126,17 +126,17 @@ public sealed class BoltCursor
     }
 
     private static ReadOnlySpan<byte> Element(Node node) =>
-        node.Bytes.Slice(BoltFormat.HeaderBytes + (node.At * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
+        node.Bytes.Slice(BoltFormat.HeaderBytes + (node.Index * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
 
     // Returns the offset of the current key in its page, and the lengths of the key and the value.
-    private (int Start, int KeyLength, int ValueLength) Leaf(Node node)
+    private (int Start, int KeyLength, int ValueLength) ReadLeafElement(Node node)
     {
         ReadOnlySpan<byte> element = Element(node);
-        long start = BoltFormat.HeaderBytes + (node.At * BoltFormat.ElementBytes) + (long)BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
+        long start = BoltFormat.HeaderBytes + (node.Index * BoltFormat.ElementBytes) + (long)BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
         long keyLength = BinaryPrimitives.ReadUInt32LittleEndian(element[8..]);
         long valueLength = BinaryPrimitives.ReadUInt32LittleEndian(element[12..]);
         if (start + keyLength + valueLength > node.Bytes.Length)
-            throw _file.Damaged(node.Page, $"has an entry, number {node.At}, that extends past the end of the page");
+            throw _file.Damaged(node.Page, $"has an entry, number {node.Index}, that extends past the end of the page");
         return ((int)start, (int)keyLength, (int)valueLength);
     }
 }

@@ -77,7 +77,7 @@ public sealed class BoltFile : IDisposable
         while (buckets.MoveNext())
         {
             if (buckets.Key.SequenceEqual(name))
-                return buckets.Enter();
+                return buckets.OpenBucket();
         }
         return new BoltCursor(this);
     }
@@ -107,8 +107,8 @@ public sealed class BoltFile : IDisposable
         return length;
     }
 
-    internal EtcdFileException Damaged(long page, string what) =>
-        EtcdFileException.Damaged(Path, page * PageBytes, $"page {page} {what}");
+    internal EtcdFileException Damaged(long page, string problem) =>
+        EtcdFileException.Damaged(Path, page * PageBytes, $"page {page} {problem}");
 
     private void Fill(long page, Span<byte> destination)
     {
@@ -144,11 +144,11 @@ public sealed class BoltFile : IDisposable
     {
         int pageBytes = BinaryPrimitives.ReadInt32LittleEndian(meta[8..]);
         long pages = BinaryPrimitives.ReadInt64LittleEndian(meta[40..]);
-        bool isOne = BinaryPrimitives.ReadUInt32LittleEndian(meta) == BoltFormat.Magic
+        bool isValid = BinaryPrimitives.ReadUInt32LittleEndian(meta) == BoltFormat.Magic
             && BinaryPrimitives.ReadUInt32LittleEndian(meta[4..]) == BoltFormat.Version
             && BinaryPrimitives.ReadUInt64LittleEndian(meta[56..]) == BoltFormat.Checksum(meta)
             && pageBytes is >= PageBytesMin and <= PageBytesMax && int.IsPow2(pageBytes) && pages is > 2 and <= long.MaxValue / PageBytesMax;
-        return isOne
+        return isValid
             ? (BinaryPrimitives.ReadInt64LittleEndian(meta[48..]), BinaryPrimitives.ReadInt64LittleEndian(meta[16..]), pages, pageBytes)
             : null;
     }

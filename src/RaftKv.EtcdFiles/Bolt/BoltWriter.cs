@@ -137,8 +137,8 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
             Add(name, value);
         }
         EndLeaf(BoltFormat.BucketElement);
-        long top = EndTree();
-        return new BoltLayout(top, _nextPage);
+        long rootPage = EndTree();
+        return new BoltLayout(rootPage, _nextPage);
     }
 
     private void BeginEntry(ReadOnlySpan<byte> key, int valueLength)
@@ -146,7 +146,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         if (_entries.Count > 0 && PageLength() + BoltFormat.ElementBytes + key.Length + valueLength > PageBytes)
             EndLeaf(0);
         if (_entries.Count == 0)
-            NoteFirstKey(key);
+            RecordFirstKey(key);
         _entries.Add((key.Length, valueLength));
     }
 
@@ -158,7 +158,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         int length = PageLength();
         if (_output is null)
         {
-            _leaves.Add(new Child(firstKey, firstKeyLength, TakePages(length)));
+            _leaves.Add(new Child(firstKey, firstKeyLength, AllocatePages(length)));
         }
         else
         {
@@ -167,26 +167,26 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
             int pages = Pages(length);
             BoltFormat.WriteHeader(head, _nextPage, BoltFormat.LeafPage, _entries.Count, pages - 1);
             int data = head.Length;
-            for (int at = 0; at < _entries.Count; at++)
+            for (int index = 0; index < _entries.Count; index++)
             {
-                int place = BoltFormat.HeaderBytes + (at * BoltFormat.ElementBytes);
-                Span<byte> element = head[place..];
+                int offset = BoltFormat.HeaderBytes + (index * BoltFormat.ElementBytes);
+                Span<byte> element = head[offset..];
                 BinaryPrimitives.WriteUInt32LittleEndian(element, flags);
-                BinaryPrimitives.WriteInt32LittleEndian(element[4..], data - place);
-                BinaryPrimitives.WriteInt32LittleEndian(element[8..], _entries[at].KeyLength);
-                BinaryPrimitives.WriteInt32LittleEndian(element[12..], _entries[at].ValueLength);
-                data += _entries[at].KeyLength + _entries[at].ValueLength;
+                BinaryPrimitives.WriteInt32LittleEndian(element[4..], data - offset);
+                BinaryPrimitives.WriteInt32LittleEndian(element[8..], _entries[index].KeyLength);
+                BinaryPrimitives.WriteInt32LittleEndian(element[12..], _entries[index].ValueLength);
+                data += _entries[index].KeyLength + _entries[index].ValueLength;
             }
             Put(head);
             Put(_data.AsSpan(0, _dataLength));
             PutZeros((pages * PageBytes) - length);
-            _leaves.Add(new Child(firstKey, firstKeyLength, TakePages(length)));
+            _leaves.Add(new Child(firstKey, firstKeyLength, AllocatePages(length)));
         }
         _entries.Clear();
         _dataLength = 0;
     }
 
-    private void NoteFirstKey(ReadOnlySpan<byte> key)
+    private void RecordFirstKey(ReadOnlySpan<byte> key)
     {
         if (_firstKeys.Length < _firstKeysLength + key.Length)
             Array.Resize(ref _firstKeys, Math.Max(2 * _firstKeys.Length, _firstKeysLength + key.Length));
@@ -202,14 +202,14 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         _leaves.Clear();
         while (level.Count > 1)
         {
-            List<Child> above = [];
-            for (int at = 0; at < level.Count;)
+            List<Child> parents = [];
+            for (int index = 0; index < level.Count;)
             {
-                int count = BranchLength(level, at);
-                above.Add(level[at] with { Page = WriteBranch(CollectionsMarshal.AsSpan(level).Slice(at, count)) });
-                at += count;
+                int count = BranchLength(level, index);
+                parents.Add(level[index] with { Page = WriteBranch(CollectionsMarshal.AsSpan(level).Slice(index, count)) });
+                index += count;
             }
-            level = above;
+            level = parents;
         }
         _firstKeysLength = 0;
         return level[0].Page;
@@ -227,8 +227,8 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
                 break;
             count++;
         }
-        int left = level.Count - from - count;
-        return left == 1 ? (count > 2 ? count - 1 : count + 1) : count;
+        int remaining = level.Count - from - count;
+        return remaining == 1 ? (count > 2 ? count - 1 : count + 1) : count;
     }
 
     private long WriteBranch(ReadOnlySpan<Child> children)
@@ -241,24 +241,24 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
             byte[] page = new byte[Pages(length) * PageBytes];
             BoltFormat.WriteHeader(page, _nextPage, BoltFormat.BranchPage, children.Length, Pages(length) - 1);
             int data = BoltFormat.HeaderBytes + (children.Length * BoltFormat.ElementBytes);
-            for (int at = 0; at < children.Length; at++)
+            for (int index = 0; index < children.Length; index++)
             {
-                Child child = children[at];
-                int place = BoltFormat.HeaderBytes + (at * BoltFormat.ElementBytes);
-                BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(place), data - place);
-                BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(place + 4), child.KeyLength);
-                BinaryPrimitives.WriteInt64LittleEndian(page.AsSpan(place + 8), child.Page);
+                Child child = children[index];
+                int offset = BoltFormat.HeaderBytes + (index * BoltFormat.ElementBytes);
+                BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(offset), data - offset);
+                BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(offset + 4), child.KeyLength);
+                BinaryPrimitives.WriteInt64LittleEndian(page.AsSpan(offset + 8), child.Page);
                 _firstKeys.AsSpan(child.Key, child.KeyLength).CopyTo(page.AsSpan(data));
                 data += child.KeyLength;
             }
             Put(page);
         }
-        return TakePages(length);
+        return AllocatePages(length);
     }
 
     private static int Pages(int length) => (int)(((long)length + PageBytes - 1) / PageBytes);
 
-    private long TakePages(int length)
+    private long AllocatePages(int length)
     {
         long number = _nextPage;
         _nextPage += Pages(length);

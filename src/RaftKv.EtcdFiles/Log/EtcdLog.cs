@@ -46,7 +46,7 @@ public sealed class EtcdLog
     public IReadOnlyList<(ulong Index, ulong Term)> Snapshots => _snapshots;
 
     /// <summary>The newest committed snapshot, or zeros. A crash can leave a snapshot record without the commit that follows it.</summary>
-    internal (ulong Index, ulong Term) NewestSnapshot => _snapshots.Where(made => made.Index <= Math.Max(State.Commit, _resumedAfter))
+    internal (ulong Index, ulong Term) NewestSnapshot => _snapshots.Where(snapshot => snapshot.Index <= Math.Max(State.Commit, _resumedAfter))
         .DefaultIfEmpty().Max();
 
     /// <summary>Returns the term of an entry, or 0 if the log no longer has it.</summary>
@@ -54,7 +54,7 @@ public sealed class EtcdLog
     {
         if (index >= FirstIndex && index <= LastIndex && FirstIndex != 0)
             return _terms.FindLast(run => run.First <= index).Term;
-        return _snapshots.Find(made => made.Index == index).Term;
+        return _snapshots.Find(snapshot => snapshot.Index == index).Term;
     }
 
     /// <summary>Reads a log.</summary>
@@ -67,18 +67,18 @@ public sealed class EtcdLog
         EtcdLog log = new(folder);
         string[] files = Segments(folder);
         uint? checksum = null;
-        for (int at = 0; at < files.Length; at++)
+        for (int index = 0; index < files.Length; index++)
         {
             try
             {
-                using SegmentReader segment = new(files[at], at == files.Length - 1, checksum);
+                using SegmentReader segment = new(files[index], index == files.Length - 1, checksum);
                 while (segment.MoveNext())
-                    log.Take(segment, keeps);
+                    log.ReadRecord(segment, keeps);
                 checksum = segment.Checksum;
             }
             catch (Exception e) when (e is UnauthorizedAccessException or IOException and not EtcdFileException)
             {
-                throw new EtcdFileException(files[at], $"cannot be read ({e.Message.TrimEnd('.')}); make it readable for this user.", e);
+                throw new EtcdFileException(files[index], $"cannot be read ({e.Message.TrimEnd('.')}); make it readable for this user.", e);
             }
         }
         if (!log._hasMetadata)
@@ -116,49 +116,52 @@ public sealed class EtcdLog
         }
         if (files.Count == 0)
             throw new EtcdFileException(folder, "holds no etcd log; if the log is in a separate directory, specify it with --wal-dir.");
-        for (int at = 1; at < files.Count; at++)
+        for (int index = 1; index < files.Count; index++)
         {
-            if (files.Keys[at] != files.Keys[at - 1] + 1)
-                throw new EtcdFileException(files.Values[at], "does not follow the file before it: a file in between is missing. Restore that file.");
+            if (files.Keys[index] != files.Keys[index - 1] + 1)
+            {
+                throw new EtcdFileException(
+                    files.Values[index], "does not follow the file before it: a file in between is missing. Restore that file.");
+            }
         }
         return [.. files.Values];
     }
 
-    private void Take(SegmentReader segment, Func<EtcdLogEntry, bool> keeps)
+    private void ReadRecord(SegmentReader segment, Func<EtcdLogEntry, bool> shouldKeep)
     {
         ProtoReader fields = new(segment.Data.Span);
         switch (segment.Kind)
         {
             case RecordKind.Metadata:
-                TakeMetadata(segment, fields);
+                ReadMetadata(segment, fields);
                 break;
             case RecordKind.State:
                 Span<ulong> state = stackalloc ulong[4];
-                Take(segment, fields, state);
+                ReadRecord(segment, fields, state);
                 State = new HardState(state[1], state[2], state[3]);
                 break;
             case RecordKind.Snapshot:
                 Span<ulong> snapshot = stackalloc ulong[4];
-                Take(segment, fields, snapshot);
+                ReadRecord(segment, fields, snapshot);
                 _snapshots.Add((snapshot[1], snapshot[2]));
                 break;
             case RecordKind.Entry:
-                TakeEntry(segment, fields, keeps);
+                ReadEntry(segment, fields, shouldKeep);
                 break;
         }
     }
 
-    private void TakeMetadata(SegmentReader segment, ProtoReader fields)
+    private void ReadMetadata(SegmentReader segment, ProtoReader fields)
     {
         Span<ulong> numbers = stackalloc ulong[4];
-        Take(segment, fields, numbers);
+        ReadRecord(segment, fields, numbers);
         if (_hasMetadata && (numbers[1], numbers[2]) != (NodeId, ClusterId))
             throw segment.Damaged("belongs to a different member than the files before it");
         (NodeId, ClusterId, _hasMetadata) = (numbers[1], numbers[2], true);
     }
 
     // Stores each numeric field at its field number, and skips fields beyond the span.
-    private static void Take(SegmentReader segment, ProtoReader fields, Span<ulong> numbers)
+    private static void ReadRecord(SegmentReader segment, ProtoReader fields, Span<ulong> numbers)
     {
         while (fields.MoveNext())
         {
@@ -169,7 +172,7 @@ public sealed class EtcdLog
             throw segment.Damaged("cannot be read");
     }
 
-    private void TakeEntry(SegmentReader segment, ProtoReader fields, Func<EtcdLogEntry, bool> keeps)
+    private void ReadEntry(SegmentReader segment, ProtoReader fields, Func<EtcdLogEntry, bool> shouldKeep)
     {
         (ulong kind, ulong term, ulong index, ReadOnlyMemory<byte> data) = (0, 0, 0, default);
         while (fields.MoveNext())
@@ -186,13 +189,13 @@ public sealed class EtcdLog
                     index = fields.Number;
                     break;
                 case 4:
-                    segment.Data.Span.Overlaps(fields.Bytes, out int at);
-                    data = fields.Bytes.IsEmpty ? default : segment.Data.Slice(at, fields.Bytes.Length);
+                    segment.Data.Span.Overlaps(fields.Bytes, out int offset);
+                    data = fields.Bytes.IsEmpty ? default : segment.Data.Slice(offset, fields.Bytes.Length);
                     break;
             }
         }
-        if (index > LastIndex + 1 && _snapshots.FindLast(made => made.Index == index - 1) is { Index: > 0 } sent)
-            ResumeAfter(sent);
+        if (index > LastIndex + 1 && _snapshots.FindLast(snapshot => snapshot.Index == index - 1) is { Index: > 0 } leaderSnapshot)
+            ResumeAfter(leaderSnapshot);
         if (fields.IsMalformed || kind > 1 || index == 0 || (LastIndex != 0 && index > LastIndex + 1))
         {
             throw segment.Damaged(kind > 1
@@ -209,8 +212,8 @@ public sealed class EtcdLog
             _terms.Add((index, term));
         FirstIndex = FirstIndex == 0 || index < FirstIndex ? index : FirstIndex;
         (LastIndex, LastTerm) = (index, term);
-        EtcdLogEntry read = new(term, index, kind == 1, data);
-        if (keeps(read))
-            _entries.Add(read with { Data = data.ToArray() });
+        EtcdLogEntry parsed = new(term, index, kind == 1, data);
+        if (shouldKeep(parsed))
+            _entries.Add(parsed with { Data = data.ToArray() });
     }
 }

@@ -8,7 +8,7 @@ namespace RaftKv.EtcdFiles.Log;
 internal sealed class EtcdLogWriter(Stream file)
 {
     /// <summary>The name of every log's first file.</summary>
-    public const string FirstName = "0000000000000000-0000000000000000.wal";
+    public const string FirstSegmentName = "0000000000000000-0000000000000000.wal";
 
     private uint _checksum;
 

@@ -12,15 +12,15 @@ public static class EtcdRequest
     internal const int VersionField = 1300;
     internal const int AttributesField = 1301;
 
-    private const int OldFormField = 2;
+    private const int V2RequestField = 2;
 
     /// <summary>Classifies an entry's data.</summary>
     public static EtcdRequestKind KindOf(ReadOnlySpan<byte> data)
     {
         if (data.IsEmpty)
             return EtcdRequestKind.None;
-        if (ReadOld(data) is { } old)
-            return KindOf(old.Method, old.Path);
+        if (ReadV2(data) is { } v2Request)
+            return KindOf(v2Request.Method, v2Request.Path);
         ProtoReader fields = new(data);
         while (fields.MoveNext())
         {
@@ -32,16 +32,16 @@ public static class EtcdRequest
 
     /// <summary>Parses a v2 request. Returns null if the data is not one.</summary>
     /// <remarks>Field 5 distinguishes the formats: it is a number only in v2.</remarks>
-    internal static OldStoreRequest? ReadOld(ReadOnlySpan<byte> data)
+    internal static V2StoreRequest? ReadV2(ReadOnlySpan<byte> data)
     {
-        OldStoreRequest request = new("", "", "");
-        bool isOld = false;
+        V2StoreRequest request = new("", "", "");
+        bool isV2 = false;
         ProtoReader fields = new(data);
         while (fields.MoveNext())
         {
             switch (fields.Field)
             {
-                case OldFormField when fields.IsBytes && ReadOld(fields.Bytes) is { } inner:
+                case V2RequestField when fields.IsBytes && ReadV2(fields.Bytes) is { } inner:
                     return inner;
                 case 2 when fields.IsBytes && fields.Bytes.Length < 16:
                     request = request with { Method = fields.Text };
@@ -56,7 +56,7 @@ public static class EtcdRequest
                 case > 17:
                     return null;
                 case 5:
-                    (isOld, request) = (true, request with { IsDirectory = fields.Number != 0 });
+                    (isV2, request) = (true, request with { IsDirectory = fields.Number != 0 });
                     break;
                 // The preconditions on the key's value, index and existence.
                 case 6 when !fields.Bytes.IsEmpty:
@@ -64,7 +64,7 @@ public static class EtcdRequest
                     request = request with { RequiresKey = true };
                     break;
                 case 9:
-                    request = request with { Ends = (long)fields.Number };
+                    request = request with { ExpiresAt = (long)fields.Number };
                     break;
                 case 12:
                     request = request with { IsRecursive = fields.Number != 0 };
@@ -74,7 +74,7 @@ public static class EtcdRequest
                     break;
             }
         }
-        return isOld && !fields.IsMalformed ? request : null;
+        return isV2 && !fields.IsMalformed ? request : null;
     }
 
     private static EtcdRequestKind KindOf(string method, string path) => method switch

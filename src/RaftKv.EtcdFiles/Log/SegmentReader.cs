@@ -46,7 +46,7 @@ internal sealed class SegmentReader : IDisposable
             long start = _offset;
             ReadOnlySpan<byte> record = _record.AsSpan(0, length);
             if (!TryParse(record, out uint checksum))
-                return EndsHere(start, length, "cannot be read");
+                return StopAtTornTail(start, length, "cannot be read");
             if (Kind == RecordKind.Checksum)
             {
                 // The first remaining file has no predecessor to compare with, so its checksum record seeds the running checksum.
@@ -58,7 +58,7 @@ internal sealed class SegmentReader : IDisposable
             }
             uint expected = Crc32C.Compute(Checksum ?? 0, Data.Span);
             if (checksum != expected)
-                return EndsHere(start, length, "fails its checksum");
+                return StopAtTornTail(start, length, "fails its checksum");
             Checksum = expected;
             Advance(length);
             return true;
@@ -66,9 +66,10 @@ internal sealed class SegmentReader : IDisposable
         return false;
     }
 
-    public EtcdFileException Damaged(long offset, string what) => EtcdFileException.Damaged(_file.Name, offset, $"the record at that offset {what}");
+    public EtcdFileException Damaged(long offset, string problem) =>
+        EtcdFileException.Damaged(_file.Name, offset, $"the record at that offset {problem}");
 
-    public EtcdFileException Damaged(string what) => Damaged(_offset, what);
+    public EtcdFileException Damaged(string problem) => Damaged(_offset, problem);
 
     public void Dispose() => _file.Dispose();
 
@@ -77,17 +78,17 @@ internal sealed class SegmentReader : IDisposable
     {
         length = 0;
         _file.Position = _offset;
-        long left = _file.Length - _offset;
+        long remaining = _file.Length - _offset;
         Span<byte> frame = stackalloc byte[FrameBytes];
-        if (left < FrameBytes)
-            return left != 0 && !_isLast ? throw Damaged("is truncated") : false;
+        if (remaining < FrameBytes)
+            return remaining != 0 && !_isLast ? throw Damaged("is truncated") : false;
         _file.ReadExactly(frame);
         ulong field = BinaryPrimitives.ReadUInt64LittleEndian(frame);
         if (field == 0)
             return false;
         ulong size = field & 0x00FF_FFFF_FFFF_FFFF;
         int padding = (field >> 63) == 0 ? 0 : (int)(field >> 56) & 7;
-        if (size + (ulong)padding > (ulong)(left - FrameBytes))
+        if (size + (ulong)padding > (ulong)(remaining - FrameBytes))
             return _isLast ? false : throw Damaged("is truncated");
         length = (int)Math.Min(size + (ulong)padding, (ulong)Array.MaxLength);
         if (_record.Length < length)
@@ -115,8 +116,8 @@ internal sealed class SegmentReader : IDisposable
                     checksum = (uint)fields.Number;
                     break;
                 case 3:
-                    record.Overlaps(fields.Bytes, out int at);
-                    Data = fields.Bytes.IsEmpty ? default : _record.AsMemory(at, fields.Bytes.Length);
+                    record.Overlaps(fields.Bytes, out int offset);
+                    Data = fields.Bytes.IsEmpty ? default : _record.AsMemory(offset, fields.Bytes.Length);
                     break;
             }
         }
@@ -124,15 +125,15 @@ internal sealed class SegmentReader : IDisposable
     }
 
     // A torn write leaves at least one sector of zeros. Without one, the record is corrupt.
-    private bool EndsHere(long start, int length, string what)
+    private bool StopAtTornTail(long start, int length, string problem)
     {
-        for (int at = 0; _isLast && at < length;)
+        for (int offset = 0; _isLast && offset < length;)
         {
-            int sector = (int)Math.Min(SectorBytes - ((start + FrameBytes + at) % SectorBytes), length - at);
-            if (!_record.AsSpan(at, sector).ContainsAnyExcept((byte)0))
+            int sector = (int)Math.Min(SectorBytes - ((start + FrameBytes + offset) % SectorBytes), length - offset);
+            if (!_record.AsSpan(offset, sector).ContainsAnyExcept((byte)0))
                 return false;
-            at += sector;
+            offset += sector;
         }
-        throw Damaged(start, what);
+        throw Damaged(start, problem);
     }
 }

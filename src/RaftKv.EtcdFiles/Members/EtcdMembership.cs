@@ -46,7 +46,7 @@ public sealed class EtcdMembership
     }
 
     /// <summary>Whether an ID belongs to a current or removed member.</summary>
-    internal bool Knows(ulong id) => _members.ContainsKey(id) || _removed.Contains(id);
+    internal bool IsKnownId(ulong id) => _members.ContainsKey(id) || _removed.Contains(id);
 
     /// <summary>Checks cheaply whether an entry may change the membership or the v2 keys.</summary>
     public static bool Concerns(EtcdLogEntry entry)
@@ -63,13 +63,13 @@ public sealed class EtcdMembership
         if (entry.IsConfiguration)
             return ApplyConfiguration(entry.Data.Span);
         EtcdRequestKind kind = EtcdRequest.KindOf(entry.Data.Span);
-        if (kind == EtcdRequestKind.OldStore && EtcdRequest.ReadOld(entry.Data.Span) is { } old)
-            V2Keys.Apply(old, entry.Index);
+        if (kind == EtcdRequestKind.OldStore && EtcdRequest.ReadV2(entry.Data.Span) is { } v2Request)
+            V2Keys.Apply(v2Request, entry.Index);
         return kind == EtcdRequestKind.Membership && ApplyRequest(entry.Data.Span);
     }
 
     /// <summary>If an entry adds a learner while one already exists, returns the new learner's ID. Otherwise returns null.</summary>
-    internal ulong? FurtherLearner(EtcdLogEntry entry)
+    internal ulong? AdditionalLearnerId(EtcdLogEntry entry)
     {
         if (!entry.IsConfiguration || !_members.Values.Any(member => member.IsLearner))
             return null;
@@ -101,32 +101,32 @@ public sealed class EtcdMembership
     private bool ApplyConfiguration(ReadOnlySpan<byte> change)
     {
         (ChangeKind kind, ulong id, byte[] context) = ReadChange(change);
-        using JsonDocument? about = MemberJson.TryParse(context);
-        _members.TryGetValue(id, out EtcdMemberInfo? known);
+        using JsonDocument? json = MemberJson.TryParse(context);
+        _members.TryGetValue(id, out EtcdMemberInfo? existing);
         if (_removed.Contains(id))
             return false;
         if (kind == ChangeKind.Remove)
         {
-            if (known is null)
+            if (existing is null)
                 return false;
             Remove(id);
             return true;
         }
-        if (about is null)
+        if (json is null)
             return false;
-        if (kind == ChangeKind.Add && MemberJson.IsTrue(about.RootElement, "isPromote"))
+        if (kind == ChangeKind.Add && MemberJson.IsTrue(json.RootElement, "isPromote"))
         {
-            if (known is not { IsLearner: true })
+            if (existing is not { IsLearner: true })
                 return false;
-            _members[id] = known with { IsLearner = false };
+            _members[id] = existing with { IsLearner = false };
             return true;
         }
         // An update changes only the peer URLs. The learner flag, the name and the client URLs are kept.
-        EtcdMemberInfo next = kind == ChangeKind.Update && known is not null
-            ? known with { PeerUrls = MemberJson.Read(known, about.RootElement).PeerUrls }
-            : MemberJson.Read(new EtcdMemberInfo { Id = id, IsLearner = kind == ChangeKind.AddLearner }, about.RootElement);
-        bool isUsed = _members.Values.Any(other => other.Id != id && other.PeerUrls.Intersect(next.PeerUrls).Any());
-        if (isUsed || (kind == ChangeKind.Update) != known is not null)
+        EtcdMemberInfo next = kind == ChangeKind.Update && existing is not null
+            ? existing with { PeerUrls = MemberJson.Read(existing, json.RootElement).PeerUrls }
+            : MemberJson.Read(new EtcdMemberInfo { Id = id, IsLearner = kind == ChangeKind.AddLearner }, json.RootElement);
+        bool isUrlInUse = _members.Values.Any(other => other.Id != id && other.PeerUrls.Intersect(next.PeerUrls).Any());
+        if (isUrlInUse || (kind == ChangeKind.Update) != existing is not null)
             return false;
         _members[id] = next;
         return true;
@@ -134,8 +134,8 @@ public sealed class EtcdMembership
 
     private bool ApplyRequest(ReadOnlySpan<byte> data)
     {
-        if (EtcdRequest.ReadOld(data) is { Method: "PUT" } old)
-            return ApplyOldStoreChange(old.Path, old.Value);
+        if (EtcdRequest.ReadV2(data) is { Method: "PUT" } v2Request)
+            return ApplyV2Change(v2Request.Path, v2Request.Value);
         ProtoReader fields = new(data);
         while (fields.MoveNext())
         {
@@ -169,10 +169,10 @@ public sealed class EtcdMembership
                     urls.Add(attributes.Text);
             }
         }
-        return Describe(id, known => known with { Name = name, ClientUrls = urls });
+        return TryUpdate(id, existing => existing with { Name = name, ClientUrls = urls });
     }
 
-    private bool ApplyOldStoreChange(string path, string value)
+    private bool ApplyV2Change(string path, string value)
     {
         if (path == VersionPath)
         {
@@ -184,15 +184,16 @@ public sealed class EtcdMembership
                 path[MembersPath.Length..^AttributesName.Length], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id))
             return false;
         using JsonDocument? attributes = MemberJson.TryParse(System.Text.Encoding.UTF8.GetBytes(value));
-        return attributes is not null && Describe(
-            id, known => MemberJson.Read(known with { Name = "", ClientUrls = [] }, attributes.RootElement) with { PeerUrls = known.PeerUrls });
+        return attributes is not null && TryUpdate(
+            id, existing =>
+                MemberJson.Read(existing with { Name = "", ClientUrls = [] }, attributes.RootElement) with { PeerUrls = existing.PeerUrls });
     }
 
-    private bool Describe(ulong id, Func<EtcdMemberInfo, EtcdMemberInfo> change)
+    private bool TryUpdate(ulong id, Func<EtcdMemberInfo, EtcdMemberInfo> change)
     {
-        if (!_members.TryGetValue(id, out EtcdMemberInfo? known))
+        if (!_members.TryGetValue(id, out EtcdMemberInfo? existing))
             return false;
-        _members[id] = change(known);
+        _members[id] = change(existing);
         return true;
     }
 }

@@ -15,13 +15,13 @@ internal static class MembershipBuckets
         EtcdMembership members = new() { Version = EtcdDatabase.ClusterVersion(database) };
         foreach ((string name, byte[] json) in EtcdDatabase.ReadSmall(database, EtcdDatabase.Members))
         {
-            using JsonDocument about = MemberJson.TryParse(json) ?? throw Unreadable(database);
-            members.Add(MemberJson.Read(new EtcdMemberInfo { Id = Id(database, name) }, about.RootElement));
+            using JsonDocument document = MemberJson.TryParse(json) ?? throw Unreadable(database);
+            members.Add(MemberJson.Read(new EtcdMemberInfo { Id = Id(database, name) }, document.RootElement));
         }
         // A restored cluster can reuse IDs that the original cluster removed, so current members take precedence.
         foreach (string name in EtcdDatabase.ReadSmall(database, EtcdDatabase.MembersRemoved).Keys)
         {
-            if (Id(database, name) is var id && !members.Knows(id))
+            if (Id(database, name) is var id && !members.IsKnownId(id))
                 members.Remove(id);
         }
         return members;

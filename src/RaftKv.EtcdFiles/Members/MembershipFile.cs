@@ -13,13 +13,13 @@ internal static class MembershipFile
     private const int LearnersField = 2;
 
     // v2 keys are nested directories, so allow more than the default depth.
-    private static readonly JsonDocumentOptions Deep = new() { MaxDepth = 256 };
+    private static readonly JsonDocumentOptions JsonOptions = new() { MaxDepth = 256 };
 
     /// <summary>Reads the newest file that the log refers to and whose checksum is valid. Returns null if there is none.</summary>
     /// <param name="folder">The folder of the <c>.snap</c> files.</param>
-    /// <param name="known">The snapshot positions that are valid according to the log. A crash can leave files for other positions.</param>
+    /// <param name="validSnapshots">The snapshot positions that are valid according to the log. A crash can leave files for other positions.</param>
     /// <returns>The snapshot's index, and the members at that index.</returns>
-    public static (ulong Index, EtcdMembership Members)? ReadNewest(string folder, IReadOnlyList<(ulong Index, ulong Term)> known)
+    public static (ulong Index, EtcdMembership Members)? ReadNewest(string folder, IReadOnlyList<(ulong Index, ulong Term)> validSnapshots)
     {
         foreach (string path in Directory.GetFiles(folder, "*.snap").OrderDescending(StringComparer.Ordinal))
         {
@@ -27,7 +27,7 @@ internal static class MembershipFile
             if (!name.Success)
                 continue;
             (ulong term, ulong index) = (Hex(name.Groups[1]), Hex(name.Groups[2]));
-            if (known.Contains((index, term)) && TryRead(path) is { } members)
+            if (validSnapshots.Contains((index, term)) && TryRead(path) is { } members)
                 return (index, members);
         }
         return null;
@@ -49,11 +49,11 @@ internal static class MembershipFile
             return null;
         EtcdMembership? members = Parse(Field(snapshot, 1).ToArray());
         // etcd's member list loses the learner flag when a member's URLs change. So take the flag from the snapshot's Raft configuration.
-        ProtoReader votes = new(Field(Field(snapshot, 2), 1));
-        while (members is not null && votes.MoveNext())
+        ProtoReader confState = new(Field(Field(snapshot, 2), 1));
+        while (members is not null && confState.MoveNext())
         {
-            ulong id = votes.Number;
-            if (votes.Field == LearnersField && members.Members.FirstOrDefault(member => member.Id == id) is { } learner)
+            ulong id = confState.Number;
+            if (confState.Field == LearnersField && members.Members.FirstOrDefault(member => member.Id == id) is { } learner)
                 members.Add(learner with { IsLearner = true });
         }
         return members;
@@ -74,14 +74,14 @@ internal static class MembershipFile
     {
         try
         {
-            using JsonDocument store = JsonDocument.Parse(json, Deep);
+            using JsonDocument store = JsonDocument.Parse(json, JsonOptions);
             JsonElement root = Child(store.RootElement, "Root");
             EtcdMembership members = new();
             AddKeys(members.V2Keys, V2StoreKeys.Root[..^1], Child(Child(root, "Children"), "1"));
             JsonElement cluster = Child(Child(root, "Children"), "0");
-            foreach (JsonProperty member in Names(Child(Child(cluster, "Children"), "members")))
+            foreach (JsonProperty member in Children(Child(Child(cluster, "Children"), "members")))
                 members.Add(Read(member));
-            foreach (JsonProperty removed in Names(Child(Child(cluster, "Children"), "removed_members")))
+            foreach (JsonProperty removed in Children(Child(Child(cluster, "Children"), "removed_members")))
                 members.Remove(Id(removed));
             members.Version = Child(Child(Child(cluster, "Children"), "version"), "Value") is { ValueKind: JsonValueKind.String } version
                 ? version.GetString()
@@ -99,7 +99,7 @@ internal static class MembershipFile
     {
         if (Child(node, "Children").ValueKind == JsonValueKind.Object)
         {
-            foreach (JsonProperty child in Names(node))
+            foreach (JsonProperty child in Children(node))
                 AddKeys(keys, $"{path}/{child.Name}", child.Value);
         }
         else if (path.Length >= V2StoreKeys.Root.Length)
@@ -117,8 +117,8 @@ internal static class MembershipFile
         {
             if (Child(Child(Child(node.Value, "Children"), part), "Value") is not { ValueKind: JsonValueKind.String } text)
                 continue;
-            using JsonDocument? about = MemberJson.TryParse(System.Text.Encoding.UTF8.GetBytes(text.GetString()!));
-            member = about is null ? member : MemberJson.Read(member, about.RootElement);
+            using JsonDocument? document = MemberJson.TryParse(System.Text.Encoding.UTF8.GetBytes(text.GetString()!));
+            member = document is null ? member : MemberJson.Read(member, document.RootElement);
         }
         return member;
     }
@@ -129,6 +129,6 @@ internal static class MembershipFile
     private static JsonElement Child(JsonElement parent, string name) =>
         parent.ValueKind == JsonValueKind.Object && parent.TryGetProperty(name, out JsonElement child) ? child : default;
 
-    private static JsonElement.ObjectEnumerator Names(JsonElement directory) =>
+    private static JsonElement.ObjectEnumerator Children(JsonElement directory) =>
         Child(directory, "Children") is { ValueKind: JsonValueKind.Object } children ? children.EnumerateObject() : default;
 }

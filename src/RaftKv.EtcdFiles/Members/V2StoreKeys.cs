@@ -19,17 +19,17 @@ internal sealed class V2StoreKeys
 
     /// <summary>Adds a key.</summary>
     /// <param name="path">The key's path, including the root.</param>
-    /// <param name="ends">When the key expires, in nanoseconds since 1970, or 0 for never.</param>
-    public void Add(string path, long ends) => _keys[path] = ends;
+    /// <param name="expiresAt">When the key expires, in nanoseconds since 1970, or 0 for never.</param>
+    public void Add(string path, long expiresAt) => _keys[path] = expiresAt;
 
     /// <summary>Applies a v2 request from the log.</summary>
-    public void Apply(OldStoreRequest request, ulong index)
+    public void Apply(V2StoreRequest request, ulong index)
     {
         string path = request.Path;
         if (request.Method == "SYNC")
-            Remove((_, ends) => ends != 0 && ends <= request.Time);
+            Remove((_, expiresAt) => expiresAt != 0 && expiresAt <= request.Time);
         else if (request.Method == "POST" && !request.IsDirectory && $"{path}/".StartsWith(Root, StringComparison.Ordinal))
-            Add($"{path}/{index}", request.Ends);       // etcd generates the real key name.
+            Add($"{path}/{index}", request.ExpiresAt);       // etcd generates the real key name.
         else if (!path.StartsWith(Root, StringComparison.Ordinal))
             return;
         else if (request.Method == "PUT" && !request.IsDirectory)
@@ -38,19 +38,19 @@ internal sealed class V2StoreKeys
             Remove((key, _) => key == path || (request.IsRecursive && key.StartsWith($"{path}/", StringComparison.Ordinal)));
     }
 
-    private void Put(OldStoreRequest request)
+    private void Put(V2StoreRequest request)
     {
-        bool isThere = _keys.TryGetValue(request.Path, out long ends);
+        bool exists = _keys.TryGetValue(request.Path, out long expiresAt);
         if (!request.RequiresKey)
-            Add(request.Path, request.Ends);
-        else if (isThere)
-            Add(request.Path, ends == 0 || request.Ends == 0 ? 0 : Math.Max(ends, request.Ends));
+            Add(request.Path, request.ExpiresAt);
+        else if (exists)
+            Add(request.Path, expiresAt == 0 || request.ExpiresAt == 0 ? 0 : Math.Max(expiresAt, request.ExpiresAt));
     }
 
-    private void Remove(Func<string, long, bool> isGone)
+    private void Remove(Func<string, long, bool> shouldRemove)
     {
-        string[] gone = [.. _keys.Where(key => isGone(key.Key, key.Value)).Select(key => key.Key)];
-        foreach (string key in gone)
+        string[] removed = [.. _keys.Where(key => shouldRemove(key.Key, key.Value)).Select(key => key.Key)];
+        foreach (string key in removed)
             _keys.Remove(key);
     }
 }

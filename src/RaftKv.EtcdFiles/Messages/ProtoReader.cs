@@ -31,20 +31,20 @@ internal ref struct ProtoReader(ReadOnlySpan<byte> message)
             return false;
         Number = 0;
         Bytes = default;
-        if (!TryTakeVarint(out ulong tag) || tag >> 3 is 0 or > int.MaxValue)
+        if (!TryReadVarint(out ulong tag) || tag >> 3 is 0 or > int.MaxValue)
             return Fail();
         (Field, IsBytes) = ((int)(tag >> 3), (tag & 7) == 2);
         switch (tag & 7)
         {
             case 0:
-                bool isWhole = TryTakeVarint(out ulong number);
+                bool isComplete = TryReadVarint(out ulong number);
                 Number = number;
-                return isWhole || Fail();
+                return isComplete || Fail();
             case 1 when _rest.Length >= sizeof(ulong):
                 Number = BinaryPrimitives.ReadUInt64LittleEndian(_rest);
                 _rest = _rest[sizeof(ulong)..];
                 return true;
-            case 2 when TryTakeVarint(out ulong length) && length <= (ulong)_rest.Length:
+            case 2 when TryReadVarint(out ulong length) && length <= (ulong)_rest.Length:
                 Bytes = _rest[..(int)length];
                 _rest = _rest[(int)length..];
                 return true;
@@ -63,15 +63,15 @@ internal ref struct ProtoReader(ReadOnlySpan<byte> message)
         return false;
     }
 
-    private bool TryTakeVarint(out ulong number)
+    private bool TryReadVarint(out ulong number)
     {
         number = 0;
-        for (int at = 0; at < Math.Min(VarintBytesMax, _rest.Length); at++)
+        for (int index = 0; index < Math.Min(VarintBytesMax, _rest.Length); index++)
         {
-            number |= (ulong)(_rest[at] & 0x7F) << (7 * at);
-            if (_rest[at] < 0x80)
+            number |= (ulong)(_rest[index] & 0x7F) << (7 * index);
+            if (_rest[index] < 0x80)
             {
-                _rest = _rest[(at + 1)..];
+                _rest = _rest[(index + 1)..];
                 return true;
             }
         }

@@ -23,9 +23,9 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
             _meta.Remove(name);
         if (revisionsSkipped == 0)
             return;
-        byte[] place = new byte[17];
-        EtcdDatabase.WritePlace(place, NewestRevision() + revisionsSkipped, 0, isDeletion: false);
-        _meta["scheduledCompactRev"] = place;
+        byte[] revisionKey = new byte[17];
+        EtcdDatabase.WritePlace(revisionKey, NewestRevision() + revisionsSkipped, 0, isDeletion: false);
+        _meta["scheduledCompactRev"] = revisionKey;
     }
 
     /// <inheritdoc/>
@@ -128,9 +128,9 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
             done += count;
             progress?.Invoke(done, length);
         }
-        byte[] stated = new byte[DigestBytes];
-        file.ReadExactly(stated);
-        if (!hash.GetHashAndReset().AsSpan().SequenceEqual(stated))
+        byte[] storedDigest = new byte[DigestBytes];
+        file.ReadExactly(storedDigest);
+        if (!hash.GetHashAndReset().AsSpan().SequenceEqual(storedDigest))
             throw new EtcdFileException(path, length, "does not match its digest: the file is damaged. Take another snapshot.");
     }
 }

@@ -30,7 +30,7 @@ internal sealed unsafe partial class NativeBytes : SafeHandle
 
     /// <summary>Prefaults the block with one system call, instead of one page fault per page.</summary>
     /// <remarks>This is only a hint. If the system ignores it, the pages are faulted in on first use.</remarks>
-    public void Provide()
+    public void Prefault()
     {
         if (OperatingSystem.IsLinux())
             _ = Advise(handle, (nuint)Length, MadvisePopulateWrite);

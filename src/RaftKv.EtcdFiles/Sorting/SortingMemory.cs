@@ -4,22 +4,22 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// <param name="bytesMax">The size of the budget.</param>
 internal sealed class SortingMemory(long bytesMax)
 {
-    private const int ShareOfMachine = 4;
+    private const int MachineMemoryDivisor = 4;
 
-    private long _taken;
+    private long _usedBytes;
 
     /// <summary>The budget of this process: a quarter of the machine's or the container's memory.</summary>
-    public static SortingMemory OfProcess { get; } = new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ShareOfMachine);
+    public static SortingMemory Shared { get; } = new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / MachineMemoryDivisor);
 
     /// <summary>Takes memory from the budget, if enough is left.</summary>
     public bool TryTake(long bytes)
     {
-        if (Interlocked.Add(ref _taken, bytes) <= bytesMax)
+        if (Interlocked.Add(ref _usedBytes, bytes) <= bytesMax)
             return true;
         Return(bytes);
         return false;
     }
 
     /// <summary>Returns memory to the budget.</summary>
-    public void Return(long bytes) => Interlocked.Add(ref _taken, -bytes);
+    public void Return(long bytes) => Interlocked.Add(ref _usedBytes, -bytes);
 }

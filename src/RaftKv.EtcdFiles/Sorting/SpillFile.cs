@@ -9,8 +9,8 @@ internal sealed class SpillFile(string folder) : IDisposable
 {
     private const int WriteBytes = 1 << 20;
 
-    private byte[] _gathered = new byte[WriteBytes];
-    private int _gatheredLength;
+    private byte[] _buffer = new byte[WriteBytes];
+    private int _bufferedBytes;
     private FileStream? _file;
     private long _length;
 
@@ -20,59 +20,59 @@ internal sealed class SpillFile(string folder) : IDisposable
     /// <returns>The offsets of its heads, its records and its end.</returns>
     /// <exception cref="IOException">The file cannot be written, for example because the disk is full.</exception>
     /// <exception cref="UnauthorizedAccessException">The file cannot be created in the folder.</exception>
-    public (long Heads, long Records, long End) Append(PartMemory part)
+    public (long Heads, long Records, long End) Append(SortRunBuffer run)
     {
         long heads = _length;
-        Gather(MemoryMarshal.AsBytes(part.Heads));
-        long records = _length + _gatheredLength;
-        foreach (VersionHead head in part.Heads)
-            Gather(part.RecordOf(head));
-        Write();
+        WriteBuffered(MemoryMarshal.AsBytes(run.Heads));
+        long records = _length + _bufferedBytes;
+        foreach (VersionHead head in run.Heads)
+            WriteBuffered(run.RecordOf(head));
+        FlushBuffer();
         return (heads, records, _length);
     }
 
     /// <summary>Reads exactly enough bytes to fill the destination.</summary>
-    public void Read(long from, Span<byte> destination)
+    public void Read(long offset, Span<byte> destination)
     {
         while (!destination.IsEmpty)
         {
-            int count = RandomAccess.Read(Handle, destination, from);
+            int count = RandomAccess.Read(Handle, destination, offset);
             if (count == 0)
                 throw new EndOfStreamException("A temporary file ended unexpectedly.");
             destination = destination[count..];
-            from += count;
+            offset += count;
         }
     }
 
     /// <summary>Reads an exact number of bytes into a shared buffer, which is valid until the next call.</summary>
-    public ReadOnlySpan<byte> Read(long from, int count)
+    public ReadOnlySpan<byte> Read(long offset, int count)
     {
-        if (_gathered.Length < count)
-            _gathered = new byte[Math.Max(count, 2L * _gathered.Length)];
-        Read(from, _gathered.AsSpan(0, count));
-        return _gathered.AsSpan(0, count);
+        if (_buffer.Length < count)
+            _buffer = new byte[Math.Max(count, 2L * _buffer.Length)];
+        Read(offset, _buffer.AsSpan(0, count));
+        return _buffer.AsSpan(0, count);
     }
 
     public void Dispose() => _file?.Dispose();
 
-    private void Gather(ReadOnlySpan<byte> bytes)
+    private void WriteBuffered(ReadOnlySpan<byte> bytes)
     {
         while (!bytes.IsEmpty)
         {
-            int count = Math.Min(bytes.Length, _gathered.Length - _gatheredLength);
-            bytes[..count].CopyTo(_gathered.AsSpan(_gatheredLength));
-            _gatheredLength += count;
+            int count = Math.Min(bytes.Length, _buffer.Length - _bufferedBytes);
+            bytes[..count].CopyTo(_buffer.AsSpan(_bufferedBytes));
+            _bufferedBytes += count;
             bytes = bytes[count..];
-            if (_gatheredLength == _gathered.Length)
-                Write();
+            if (_bufferedBytes == _buffer.Length)
+                FlushBuffer();
         }
     }
 
-    private void Write()
+    private void FlushBuffer()
     {
-        RandomAccess.Write(Handle, _gathered.AsSpan(0, _gatheredLength), _length);
-        _length += _gatheredLength;
-        _gatheredLength = 0;
+        RandomAccess.Write(Handle, _buffer.AsSpan(0, _bufferedBytes), _length);
+        _length += _bufferedBytes;
+        _bufferedBytes = 0;
     }
 
     private FileStream Create()

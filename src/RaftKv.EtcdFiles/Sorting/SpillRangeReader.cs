@@ -12,10 +12,10 @@ internal sealed class SpillRangeReader(SpillFile file, long from, long to, int b
     private int _end;
 
     /// <summary>Reads an exact number of bytes. They are valid until the next call to any reader of the same file.</summary>
-    public ReadOnlySpan<byte> Take(int count)
+    public ReadOnlySpan<byte> Read(int count)
     {
         if (count > _buffer.Length)
-            return TakeLong(count);
+            return ReadLarge(count);
         if (_end - _start < count)
             Fill();
         _start += count;
@@ -23,20 +23,20 @@ internal sealed class SpillRangeReader(SpillFile file, long from, long to, int b
     }
 
     // Long records use the file's shared buffer. Otherwise each of thousands of readers would keep a buffer for its longest record.
-    private ReadOnlySpan<byte> TakeLong(int count)
+    private ReadOnlySpan<byte> ReadLarge(int count)
     {
-        long at = from - (_end - _start);
-        (from, _start, _end) = (at + count, 0, 0);
-        return file.Read(at, count);
+        long offset = from - (_end - _start);
+        (from, _start, _end) = (offset + count, 0, 0);
+        return file.Read(offset, count);
     }
 
     private void Fill()
     {
-        int left = _end - _start;
-        _buffer.AsSpan(_start, left).CopyTo(_buffer);
-        int more = (int)Math.Min(_buffer.Length - left, to - from);
-        file.Read(from, _buffer.AsSpan(left, more));
-        from += more;
-        (_start, _end) = (0, left + more);
+        int buffered = _end - _start;
+        _buffer.AsSpan(_start, buffered).CopyTo(_buffer);
+        int toRead = (int)Math.Min(_buffer.Length - buffered, to - from);
+        file.Read(from, _buffer.AsSpan(buffered, toRead));
+        from += toRead;
+        (_start, _end) = (0, buffered + toRead);
     }
 }

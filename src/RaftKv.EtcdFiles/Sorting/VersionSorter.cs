@@ -14,24 +14,24 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
     private const int PartBytes = 16 << 20;
 
     // The total read-ahead for all runs in the file.
-    private const int AheadBytes = 48 << 20;
-    private const int AheadBytesMax = 512 << 10;
-    private const int HeadsAheadBytesMax = 16 << 10;
+    private const int TotalReadAheadBytes = 48 << 20;
+    private const int ReadAheadBytesMax = 512 << 10;
+    private const int HeadsReadAheadMax = 16 << 10;
 
     private readonly SortingMemory _memory;
     private readonly SpillFile _file;
     private readonly int _partBytes;
-    private readonly List<PartMemory> _inMemory = [];
-    private readonly List<(long Heads, long Records, long End, int Count)> _inFile = [];
-    private PartMemory _filling;
-    private PartMemory? _free;
+    private readonly List<SortRunBuffer> _memoryRuns = [];
+    private readonly List<(long Heads, long Records, long End, int Count)> _fileRuns = [];
+    private SortRunBuffer _currentRun;
+    private SortRunBuffer? _spareRun;
     private Task _sorting = Task.CompletedTask;
 
     /// <summary>Creates an empty sorter.</summary>
     /// <param name="folder">The folder for a temporary file.</param>
     /// <param name="partBytes">The size of a run, which is sorted while the next one fills. Default 16 MiB.</param>
     public VersionSorter(string folder, int partBytes = PartBytes)
-        : this(folder, partBytes, SortingMemory.OfProcess)
+        : this(folder, partBytes, SortingMemory.Shared)
     {
     }
 
@@ -42,7 +42,7 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
     internal VersionSorter(string folder, int partBytes, SortingMemory memory)
     {
         (_file, _partBytes, _memory) = (new SpillFile(folder), partBytes, memory);
-        _filling = new PartMemory(partBytes);
+        _currentRun = new SortRunBuffer(partBytes);
     }
 
     /// <inheritdoc/>
@@ -50,19 +50,19 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
     {
         if (!EtcdDatabase.TryReadPlace(key, out long revision, out long order, out bool isDeletion))
             throw new ArgumentException("The database key does not encode a valid revision.", nameof(key));
-        if (_filling.TryAdd(revision, checked((int)order), isDeletion, value))
+        if (_currentRun.TryAdd(revision, checked((int)order), isDeletion, value))
             return;
-        EndPart();
-        _filling.TryAdd(revision, (int)order, isDeletion, value);
+        FinishRun();
+        _currentRun.TryAdd(revision, (int)order, isDeletion, value);
     }
 
     /// <summary>Finishes adding versions, and frees the spare buffer.</summary>
     public void Complete()
     {
         _sorting.GetAwaiter().GetResult();
-        _free?.Dispose();
-        _free = null;
-        _filling.Sort();
+        _spareRun?.Dispose();
+        _spareRun = null;
+        _currentRun.Sort();
     }
 
     /// <summary>Writes all versions to a database's <c>key</c> bucket. You can call it more than once.</summary>
@@ -70,10 +70,10 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
     public void WriteTo(BoltWriter writer)
     {
         ArgumentNullException.ThrowIfNull(writer);
-        Span<byte> key = stackalloc byte[EtcdDatabase.PlaceBytesMax];
-        PriorityQueue<SortedPart, VersionHead> parts = Begin(writer.IsMeasuring);
+        Span<byte> key = stackalloc byte[EtcdDatabase.RevisionKeyBytesMax];
+        PriorityQueue<SortRunCursor, VersionHead> runs = OpenRuns(writer.IsMeasuring);
         (long Revision, int Order)? last = null;
-        while (parts.TryPeek(out SortedPart? part, out VersionHead head))
+        while (runs.TryPeek(out SortRunCursor? run, out VersionHead head))
         {
             if ((head.Revision, head.Order) != last)
             {
@@ -81,13 +81,13 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
                 if (writer.IsMeasuring)
                     writer.AddLength(key[..length], head.Length);
                 else
-                    writer.Add(key[..length], part.ReadRecord());
+                    writer.Add(key[..length], run.ReadRecord());
                 last = (head.Revision, head.Order);
             }
-            if (part.MoveNext())
-                parts.DequeueEnqueue(part, part.Head);
+            if (run.MoveNext())
+                runs.DequeueEnqueue(run, run.Head);
             else
-                parts.Dequeue();
+                runs.Dequeue();
         }
     }
 
@@ -97,53 +97,53 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
         // Wait without rethrowing. The caller has already seen any failure, or has abandoned the sort.
         Task.WaitAny(_sorting);
         _file.Dispose();
-        _filling.Dispose();
-        _free?.Dispose();
-        foreach (PartMemory part in _inMemory)
+        _currentRun.Dispose();
+        _spareRun?.Dispose();
+        foreach (SortRunBuffer run in _memoryRuns)
         {
-            _memory.Return(part.Bytes);
-            part.Dispose();
+            _memory.Return(run.Bytes);
+            run.Dispose();
         }
-        _inMemory.Clear();
+        _memoryRuns.Clear();
     }
 
-    private PriorityQueue<SortedPart, VersionHead> Begin(bool isMeasuring)
+    private PriorityQueue<SortRunCursor, VersionHead> OpenRuns(bool isMeasuring)
     {
-        int ahead = Math.Min((int)Math.Min(AheadBytes, 3L * _partBytes / 2) / Math.Max(1, _inFile.Count), AheadBytesMax);
-        IEnumerable<SortedPart> parts =
+        int readAhead = Math.Min((int)Math.Min(TotalReadAheadBytes, 3L * _partBytes / 2) / Math.Max(1, _fileRuns.Count), ReadAheadBytesMax);
+        IEnumerable<SortRunCursor> runs =
         [
-            new PartInMemory(_filling),
-            .. _inMemory.Select(part => new PartInMemory(part)),
-            .. _inFile.Select(part => new PartInFile(
-                new SpillRangeReader(_file, part.Heads, part.Records, Math.Min(ahead / 4, HeadsAheadBytesMax)),
-                isMeasuring ? null : new SpillRangeReader(_file, part.Records, part.End, ahead),
-                part.Count)),
+            new MemoryRunCursor(_currentRun),
+            .. _memoryRuns.Select(run => new MemoryRunCursor(run)),
+            .. _fileRuns.Select(run => new FileRunCursor(
+                new SpillRangeReader(_file, run.Heads, run.Records, Math.Min(readAhead / 4, HeadsReadAheadMax)),
+                isMeasuring ? null : new SpillRangeReader(_file, run.Records, run.End, readAhead),
+                run.Count)),
         ];
-        return new PriorityQueue<SortedPart, VersionHead>(parts.Where(part => part.MoveNext()).Select(part => (part, part.Head)));
+        return new PriorityQueue<SortRunCursor, VersionHead>(runs.Where(run => run.MoveNext()).Select(run => (run, run.Head)));
     }
 
     // Sorts the run on a new thread, because a new thread inherits the caller's priority, which a thread pool thread would not.
-    private void EndPart()
+    private void FinishRun()
     {
         _sorting.GetAwaiter().GetResult();
-        PartMemory full = _filling;
-        (_filling, _free) = (_free ?? new PartMemory(_partBytes), null);
+        SortRunBuffer full = _currentRun;
+        (_currentRun, _spareRun) = (_spareRun ?? new SortRunBuffer(_partBytes), null);
         _sorting = Task.Factory.StartNew(() => Sort(full), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
-    private void Sort(PartMemory part)
+    private void Sort(SortRunBuffer run)
     {
-        part.Sort();
-        if (_memory.TryTake(part.Bytes))
+        run.Sort();
+        if (_memory.TryTake(run.Bytes))
         {
-            _inMemory.Add(part);
-            _free = new PartMemory(_partBytes);
-            _free.Provide();
+            _memoryRuns.Add(run);
+            _spareRun = new SortRunBuffer(_partBytes);
+            _spareRun.Prefault();
             return;
         }
-        _free = part;
-        (long heads, long records, long end) = _file.Append(part);
-        _inFile.Add((heads, records, end, part.Count));
-        part.Clear();
+        _spareRun = run;
+        (long heads, long records, long end) = _file.Append(run);
+        _fileRuns.Add((heads, records, end, run.Count));
+        run.Clear();
     }
 }

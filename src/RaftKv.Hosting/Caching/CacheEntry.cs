@@ -5,16 +5,16 @@ using RaftKv.Leases;
 namespace RaftKv.Hosting.Caching;
 
 /// <summary>A cached value as it is stored. docs/format.md describes the bytes.</summary>
-/// <param name="EndsAt">The absolute expiration in milliseconds since 1970; 0 for none.</param>
+/// <param name="ExpiresAt">The absolute expiration in milliseconds since 1970; 0 for none.</param>
 /// <param name="Sliding">The sliding expiration; zero for none. It is stored in whole seconds.</param>
 /// <param name="UsedUntil">An upper bound for the time of the last use, in seconds since 1970. 0 if unknown.</param>
 /// <param name="Value">The value.</param>
-internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long UsedUntil, ReadOnlyMemory<byte> Value)
+internal readonly record struct CacheEntry(long ExpiresAt, TimeSpan Sliding, long UsedUntil, ReadOnlyMemory<byte> Value)
 {
     private const int HeaderBytes = 17;
 
     // An entry in constant use is rewritten this many times in each sliding period.
-    private const int StampsPerPeriod = 10;
+    private const int TouchesPerPeriod = 10;
 
     /// <summary>The sliding expiration, rounded up.</summary>
     public long SlidingSeconds => (long)Math.Ceiling(Sliding.TotalSeconds);
@@ -27,34 +27,35 @@ internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long U
     /// ignored.
     /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">The entry would already have expired.</exception>
-    public static CacheEntry Make(ReadOnlyMemory<byte> value, DistributedCacheEntryOptions options, DateTimeOffset now)
+    public static CacheEntry Create(ReadOnlyMemory<byte> value, DistributedCacheEntryOptions options, DateTimeOffset now)
     {
         DateTimeOffset? end = options.AbsoluteExpiration;
         if (options.AbsoluteExpirationRelativeToNow is { } time && time < (end ?? DateTimeOffset.MaxValue) - now)
             end = now + time;
         if (end <= now)
             throw new ArgumentOutOfRangeException(nameof(options), end, "The absolute expiration must be in the future.");
-        long sliding = options.SlidingExpiration is { } given && given <= ILeases.TimeToLiveMax ? Math.Max(1, (long)given.TotalMilliseconds) : 0;
-        return new CacheEntry(end?.ToUnixTimeMilliseconds() ?? 0, TimeSpan.FromMilliseconds(sliding), 0, value).UsedAt(now);
+        long sliding = options.SlidingExpiration is { } window && window <= ILeases.TimeToLiveMax ? Math.Max(1, (long)window.TotalMilliseconds) : 0;
+        return new CacheEntry(end?.ToUnixTimeMilliseconds() ?? 0, TimeSpan.FromMilliseconds(sliding), 0, value).Touch(now);
     }
 
     /// <summary>Returns null if the bytes are not a cache entry.</summary>
     public static CacheEntry? Read(ReadOnlyMemory<byte> stored)
     {
-        if (stored.Length < HeaderBytes || !stored.Span.StartsWith(DeclaredCachePrefixes.Mark.Span))
+        if (stored.Length < HeaderBytes || !stored.Span.StartsWith(DeclaredCachePrefixes.EntryMarker.Span))
             return null;
-        long endsAt = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[1..]);
+        long expiresAt = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[1..]);
         long sliding = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[9..]);
         return sliding < 0
-            ? new CacheEntry(endsAt, TimeSpan.FromSeconds((sliding >> 32) & int.MaxValue), sliding & uint.MaxValue, stored[HeaderBytes..])
-            : new CacheEntry(endsAt, TimeSpan.FromMilliseconds(Math.Min(sliding, ILeases.TimeToLiveMax.TotalMilliseconds)), 0, stored[HeaderBytes..]);
+            ? new CacheEntry(expiresAt, TimeSpan.FromSeconds((sliding >> 32) & int.MaxValue), sliding & uint.MaxValue, stored[HeaderBytes..])
+            : new CacheEntry(
+                expiresAt, TimeSpan.FromMilliseconds(Math.Min(sliding, ILeases.TimeToLiveMax.TotalMilliseconds)), 0, stored[HeaderBytes..]);
     }
 
     public byte[] Write()
     {
         byte[] stored = new byte[HeaderBytes + Value.Length];
-        DeclaredCachePrefixes.Mark.CopyTo(stored);
-        BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(1), EndsAt);
+        DeclaredCachePrefixes.EntryMarker.CopyTo(stored);
+        BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(1), ExpiresAt);
         // The field also holds UsedUntil. Release 0.1.0 only checks it for zero, so replicas of both releases can share entries.
         long sliding = UsedUntil == 0 ? (long)Sliding.TotalMilliseconds : long.MinValue | (SlidingSeconds << 32) | UsedUntil;
         BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(9), sliding);
@@ -62,14 +63,14 @@ internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long U
         return stored;
     }
 
-    public bool HasExpired(DateTimeOffset now) => (EndsAt != 0 && EndsAt <= now.ToUnixTimeMilliseconds())
+    public bool HasExpired(DateTimeOffset now) => (ExpiresAt != 0 && ExpiresAt <= now.ToUnixTimeMilliseconds())
         || (UsedUntil != 0 && UsedUntil + SlidingSeconds <= now.ToUnixTimeSeconds());
 
     /// <summary>Whether <see cref="UsedUntil"/> must be moved forward for a use at this time.</summary>
-    public bool NeedsStamp(DateTimeOffset now) => TracksUse && UsedUntil <= now.ToUnixTimeSeconds();
+    public bool NeedsTouch(DateTimeOffset now) => TracksUse && UsedUntil <= now.ToUnixTimeSeconds();
 
     /// <summary>Records a use. The time is set ahead, so that the next uses need no write and the entry never expires early.</summary>
-    public CacheEntry UsedAt(DateTimeOffset now) => TracksUse && (now + (Sliding / StampsPerPeriod)).ToUnixTimeSeconds() + 1 is var until
+    public CacheEntry Touch(DateTimeOffset now) => TracksUse && (now + (Sliding / TouchesPerPeriod)).ToUnixTimeSeconds() + 1 is var until
         ? this with { UsedUntil = until is > 0 and <= uint.MaxValue ? until : 0 }
         : this;
 }

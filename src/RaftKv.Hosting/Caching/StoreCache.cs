@@ -20,16 +20,16 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
-        string place = Place(key);
-        if (await store.GetAsync(place, cancellationToken: token).InPlace() is not { } pair
+        string storeKey = ToStoreKey(key);
+        if (await store.GetAsync(storeKey, cancellationToken: token).InPlace() is not { } pair
             || CacheEntry.Read(pair.Value) is not { } entry || entry.HasExpired(time.GetUtcNow()))
         {
             return null;
         }
-        if (entry.Sliding > TimeSpan.Zero && await KeepAsync(pair.Lease, token).InPlace() is null)
+        if (entry.Sliding > TimeSpan.Zero && await RenewLeaseAsync(pair.Lease, token).InPlace() is null)
             return null;
-        if (entry.NeedsStamp(time.GetUtcNow()))
-            await RecordUseAsync(place, pair, entry, token).InPlace();
+        if (entry.NeedsTouch(time.GetUtcNow()))
+            await RecordUseAsync(storeKey, pair, entry, token).InPlace();
         return entry.Value.ToArray();
     }
 
@@ -39,7 +39,7 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
 
     public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
 
-    public Task RemoveAsync(string key, CancellationToken token = default) => store.DeleteAsync(Place(key), cancellationToken: token).AsTask();
+    public Task RemoveAsync(string key, CancellationToken token = default) => store.DeleteAsync(ToStoreKey(key), cancellationToken: token).AsTask();
 
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).GetAwaiter().GetResult();
 
@@ -47,18 +47,18 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
     {
         ArgumentNullException.ThrowIfNull(value);
         ArgumentNullException.ThrowIfNull(options);
-        string place = Place(key);
-        CacheEntry entry = CacheEntry.Make(value, options, time.GetUtcNow());
+        string storeKey = ToStoreKey(key);
+        CacheEntry entry = CacheEntry.Create(value, options, time.GetUtcNow());
         byte[] stored = entry.Write();
-        for (bool isNew = false; ; isNew = true)
+        for (bool needsNewLease = false; ; needsNewLease = true)
         {
-            long lease = await LeaseForAsync(place, entry, isNew, token).InPlace();
+            long lease = await LeaseForAsync(storeKey, entry, needsNewLease, token).InPlace();
             try
             {
-                await store.PutAsync(place, stored, new PutOptions { Lease = lease, CachePrefix = _prefix }, token).InPlace();
+                await store.PutAsync(storeKey, stored, new PutOptions { Lease = lease, CachePrefix = _prefix }, token).InPlace();
                 return;
             }
-            catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound && !isNew)
+            catch (RaftKvException error) when (error.Error == RaftKvError.LeaseNotFound && !needsNewLease)
             {
                 // The lease expired or was revoked after it was chosen. Retry with a new lease.
             }
@@ -66,13 +66,13 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
     }
 
     // The condition keeps a concurrent Set or Remove from being undone.
-    private async Task RecordUseAsync(string place, KeyValue pair, CacheEntry entry, CancellationToken token)
+    private async Task RecordUseAsync(string storeKey, KeyValue pair, CacheEntry entry, CancellationToken token)
     {
-        Transaction stamp = Transaction.When(Compare.ModRevision(place).Equal(pair.ModRevision))
-            .Then(Operation.Put(place, entry.UsedAt(time.GetUtcNow()).Write(), new PutOptions { KeepsLease = true }));
+        Transaction touch = Transaction.When(Compare.ModRevision(storeKey).Equal(pair.ModRevision))
+            .Then(Operation.Put(storeKey, entry.Touch(time.GetUtcNow()).Write(), new PutOptions { KeepsLease = true }));
         try
         {
-            await store.TransactAsync(stamp, token).InPlace();
+            await store.TransactAsync(touch, token).InPlace();
         }
         catch (Exception e) when (e is InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace or RaftKvError.AccessDenied })
         {
@@ -80,41 +80,41 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
         }
     }
 
-    private string Place(string key)
+    private string ToStoreKey(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
         return prefix + key;
     }
 
-    private async ValueTask<long> LeaseForAsync(string place, CacheEntry entry, bool isNew, CancellationToken token)
+    private async ValueTask<long> LeaseForAsync(string storeKey, CacheEntry entry, bool needsNewLease, CancellationToken token)
     {
         if (entry.Sliding == TimeSpan.Zero)
         {
             // Reads enforce the exact expiration, so round the lease up to a power of two. Entries with different lifetimes can then share a lease.
-            TimeSpan life = DateTimeOffset.FromUnixTimeMilliseconds(entry.EndsAt) - time.GetUtcNow();
-            TimeSpan coarse = TimeSpan.FromSeconds((long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(life.TotalSeconds))));
-            return entry.EndsAt == 0 || coarse > ILeases.TimeToLiveMax
+            TimeSpan remaining = DateTimeOffset.FromUnixTimeMilliseconds(entry.ExpiresAt) - time.GetUtcNow();
+            TimeSpan rounded = TimeSpan.FromSeconds((long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(remaining.TotalSeconds))));
+            return entry.ExpiresAt == 0 || rounded > ILeases.TimeToLiveMax
                 ? 0
-                : await _leases.TakeAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(place), coarse), isNew, token).InPlace();
+                : await _leases.TakeAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(storeKey), rounded), needsNewLease, token).InPlace();
         }
         // Reuse the entry's lease if possible, because session state is rewritten frequently.
-        if (!isNew && await store.GetAsync(place, cancellationToken: token).InPlace() is { } before
-            && CacheEntry.Read(before.Value) is { } old && old.SlidingSeconds == entry.SlidingSeconds
-            && await KeepAsync(before.Lease, token).InPlace() >= entry.Sliding)
+        if (!needsNewLease && await store.GetAsync(storeKey, cancellationToken: token).InPlace() is { } existing
+            && CacheEntry.Read(existing.Value) is { } old && old.SlidingSeconds == entry.SlidingSeconds
+            && await RenewLeaseAsync(existing.Lease, token).InPlace() >= entry.Sliding)
         {
-            return before.Lease;
+            return existing.Lease;
         }
         return (await store.Leases.GrantAsync(entry.Sliding, cancellationToken: token).InPlace()).Id;
     }
 
     // Renews the lease and returns its time to live. Returns null if it has expired, which also deleted the entry.
-    private async ValueTask<TimeSpan?> KeepAsync(long lease, CancellationToken token)
+    private async ValueTask<TimeSpan?> RenewLeaseAsync(long lease, CancellationToken token)
     {
         try
         {
             return (await store.Leases.KeepAliveAsync(lease, token).InPlace()).TimeToLive;
         }
-        catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
+        catch (RaftKvException error) when (error.Error == RaftKvError.LeaseNotFound)
         {
             return null;
         }

@@ -12,7 +12,7 @@ internal abstract class ObjectHealth(string? storeKey)
 
     /// <summary>Completes if the replica is running and has caught up with the cluster at least once.</summary>
     /// <exception cref="RaftKvException">The replica has a fault, or could not catch up.</exception>
-    public abstract ValueTask RequireAsync(CancellationToken cancellationToken);
+    public abstract ValueTask EnsureReadyAsync(CancellationToken cancellationToken);
 }
 
 /// <inheritdoc/>
@@ -23,7 +23,7 @@ internal sealed class ObjectHealth<TState>(string? storeKey, ReplicatedObject<TS
 
     public override string? Warning => replica.Warning;
 
-    public override async ValueTask RequireAsync(CancellationToken cancellationToken)
+    public override async ValueTask EnsureReadyAsync(CancellationToken cancellationToken)
     {
         // After the first success, query again only if there is a fault. A replica that is merely busy applying commands is still ready.
         if (!_hasCaughtUp || replica.Fault is not null)

@@ -11,17 +11,17 @@ internal sealed class ReadyCheck(KeyValueStore store, IEnumerable<SettingsProgre
     {
         BackgroundTrace.Suppress();
         KeyValueStoreStatus status = store.Status;
-        string? obstacle = status.NotReadyReason ?? await FindObstacleAsync(cancellationToken).ConfigureAwait(false);
+        string? notReadyReason = status.NotReadyReason ?? await FindNotReadyReasonAsync(cancellationToken).ConfigureAwait(false);
         string? warning = status.WriteRefusal
             ?? objects.Select(static replica => replica.Warning).FirstOrDefault(static text => text is not null) ?? status.HistoryWarning;
-        if (obstacle is null && warning is not null)
+        if (notReadyReason is null && warning is not null)
             return HealthCheckResult.Degraded(warning);
-        return obstacle is null
+        return notReadyReason is null
             ? HealthCheckResult.Healthy($"Member {status.Leader} leads.")
-            : new HealthCheckResult(context.Registration.FailureStatus, obstacle);
+            : new HealthCheckResult(context.Registration.FailureStatus, notReadyReason);
     }
 
-    private async ValueTask<string?> FindObstacleAsync(CancellationToken cancellationToken)
+    private async ValueTask<string?> FindNotReadyReasonAsync(CancellationToken cancellationToken)
     {
         try
         {
@@ -31,7 +31,7 @@ internal sealed class ReadyCheck(KeyValueStore store, IEnumerable<SettingsProgre
                     return "The live settings have not caught up with the store.";
             }
             foreach (ObjectHealth replica in objects)
-                await replica.RequireAsync(cancellationToken).ConfigureAwait(false);
+                await replica.EnsureReadyAsync(cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (RaftKvException failure)

@@ -52,7 +52,7 @@ internal sealed class DeferredStopServer : IServer
         where TContext : notnull
     {
         await _kestrel.StartAsync(application, cancellationToken).ConfigureAwait(false);
-        _endpoint.NoteListening();
+        _endpoint.MarkListening();
     }
 
     public async Task StopAsync(CancellationToken cancellationToken)

@@ -10,9 +10,10 @@ namespace RaftKv.Hosting.HttpPort;
 /// Provides a member's connections over HTTP. It dials the other members' ports, and accepts the connections that arrive at the application's port.
 /// </summary>
 /// <param name="options">The store's options. They are still being configured when this object is created, so read them lazily.</param>
-/// <param name="bound">Waits until the application is listening, and returns its addresses.</param>
+/// <param name="getBoundAddresses">Waits until the application is listening, and returns its addresses.</param>
 [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and requests that come late ask for its token.")]
-internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationToken, Task<IPEndPoint[]>> bound) : IConnectionProvider, IDisposable
+internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationToken, Task<IPEndPoint[]>> getBoundAddresses)
+    : IConnectionProvider, IDisposable
 {
     private const int BacklogMax = 128;
 
@@ -28,7 +29,7 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
 
     public bool IsClosed => _closed.IsCancellationRequested;
 
-    public static IPEndPoint At(IPAddress address, int port) => new(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
+    public static IPEndPoint ToEndPoint(IPAddress address, int port) => new(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
 
     public ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken) =>
         DialAsync(address, static () => { }, cancellationToken);
@@ -36,21 +37,21 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
     public async ValueTask<MemberConnection> DialAsync(EndPoint address, Action accepted, CancellationToken cancellationToken)
     {
         // Wait until this application listens. Responses arrive on connections that the other members dial, so sending earlier is useless.
-        IPEndPoint[] places = await bound(cancellationToken).ConfigureAwait(false);
+        IPEndPoint[] listeners = await getBoundAddresses(cancellationToken).ConfigureAwait(false);
         _dialer ??= new HttpDialer(ClusterId);
         (Stream stream, IPAddress local) = await _dialer.DialAsync(address, accepted, cancellationToken).ConfigureAwait(false);
-        return new MemberConnection(stream) { OwnAddress = places is [] ? null : OwnAddress(places, address, local) };
+        return new MemberConnection(stream) { OwnAddress = listeners is [] ? null : ChooseAdvertisedAddress(listeners, address, local) };
     }
 
     public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) => _backlog.Reader.ReadAsync(cancellationToken);
 
     /// <summary>Hands a request's stream to the member. Completes when the member has released the stream.</summary>
-    public async Task ServeAsync(Stream stream, EndPoint? remote, EndPoint? own)
+    public async Task ServeAsync(Stream stream, EndPoint? remote, EndPoint? localEndPoint)
     {
         TaskCompletionSource released = new(TaskCreationOptions.RunContinuationsAsynchronously);
         HttpTunnel tunnel = new(stream, released.SetResult);
         using CancellationTokenRegistration closing = _closed.Token.Register(tunnel.Dispose);
-        _backlog.Writer.TryWrite(new MemberConnection(tunnel) { RemoteAddress = remote, OwnAddress = own });
+        _backlog.Writer.TryWrite(new MemberConnection(tunnel) { RemoteAddress = remote, OwnAddress = localEndPoint });
         await released.Task.ConfigureAwait(false);
     }
 
@@ -58,14 +59,15 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
     public void Dispose() => _closed.Cancel();
 
     // Chooses the address to advertise. The OS picks a connection's local address, and the server may not be listening on that one.
-    private IPEndPoint OwnAddress(IPEndPoint[] places, EndPoint dialed, IPAddress local)
+    private IPEndPoint ChooseAdvertisedAddress(IPEndPoint[] listeners, EndPoint dialed, IPAddress local)
     {
-        IPEndPoint own = At(local, ChoosePort([.. places.Select(static place => place.Port)], dialed));
-        IPEndPoint[] atPort = [.. places.Where(place => place.Port == own.Port)];
-        return atPort.Any(place => place.Equals(own) || place.Address.Equals(IPAddress.Any) || place.Address.Equals(IPAddress.IPv6Any))
-            ? own
-            : atPort.OrderBy(place => IPAddress.IsLoopback(place.Address) != IPAddress.IsLoopback(own.Address))
-                .ThenBy(place => place.AddressFamily != own.AddressFamily).First();
+        IPEndPoint localEndPoint = ToEndPoint(local, ChoosePort([.. listeners.Select(static listener => listener.Port)], dialed));
+        IPEndPoint[] atPort = [.. listeners.Where(listener => listener.Port == localEndPoint.Port)];
+        return atPort.Any(
+            listener => listener.Equals(localEndPoint) || listener.Address.Equals(IPAddress.Any) || listener.Address.Equals(IPAddress.IPv6Any))
+            ? localEndPoint
+            : atPort.OrderBy(listener => IPAddress.IsLoopback(listener.Address) != IPAddress.IsLoopback(localEndPoint.Address))
+                .ThenBy(listener => listener.AddressFamily != localEndPoint.AddressFamily).First();
     }
 
     // If the application has several ports, prefers the one that is listed in Peers, and then the one that was dialed.

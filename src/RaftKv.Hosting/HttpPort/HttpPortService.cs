@@ -21,7 +21,7 @@ internal sealed class HttpPortService(KeyValueStore store, RaftKvOptions options
         _closesFirst = server is not DeferredStopServer;
         PeerEndpoint endpoint = services.GetRequiredService<PeerEndpoint>();
         endpoint.Add(connections, store);
-        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(endpoint.NoteListening);
+        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(endpoint.MarkListening);
         _ = store.Completion.ContinueWith(_ => connections.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
         return Task.CompletedTask;
     }

@@ -16,32 +16,32 @@ namespace RaftKv.Hosting.HttpPort;
 internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
 {
     // Shorter than the member's connect timeout, so that the error reports the real cause: the application is not listening.
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(3);
 
     private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly RequestDrain _requests = new();
     private readonly Lock _lock = new();
     private volatile HttpConnections[] _members = [];
     private volatile KeyValueStore[] _stores = [];
-    private volatile IPEndPoint[] _bound = [];
+    private volatile IPEndPoint[] _boundAddresses = [];
 
     public bool HasMembers => _members.Length > 0;
 
-    public void NoteListening()
+    public void MarkListening()
     {
         ICollection<string> urls = services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()?.Addresses ?? [];
-        _bound = [.. urls.Select(BindingAddress.Parse).Where(static url => url.Port > 0)
+        _boundAddresses = [.. urls.Select(BindingAddress.Parse).Where(static url => url.Port > 0)
             .Select(static url => new IPEndPoint(IPAddress.TryParse(url.Host, out IPAddress? host) ? host : IPAddress.Any, url.Port))];
         _listening.TrySetResult();
     }
 
     /// <summary>Waits briefly until the server is listening, and returns its addresses. A host name is treated as the wildcard address.</summary>
-    public async Task<IPEndPoint[]> BoundAsync(CancellationToken token)
+    public async Task<IPEndPoint[]> GetBoundAddressesAsync(CancellationToken token)
     {
-        await _listening.Task.WaitAsync(StartPatience, TimeProvider.System, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _listening.Task.WaitAsync(StartTimeout, TimeProvider.System, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!_listening.Task.IsCompleted)
             throw new IOException("this application is not listening yet; with UseHttpPort, startup must not wait for the other members");
-        return _bound;
+        return _boundAddresses;
     }
 
     public void Add(HttpConnections member, KeyValueStore store)
@@ -61,11 +61,11 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
 
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => application =>
     {
-        application.Use((context, others) => IsOfMember(context) ? ServeAsync(context) : _requests.ServeAsync(context, others));
+        application.Use((context, nextMiddleware) => IsPeerRequest(context) ? ServeAsync(context) : _requests.ServeAsync(context, nextMiddleware));
         next(application);
     };
 
-    private bool IsOfMember(HttpContext context) => context.Request.Path.Value == HttpTunnel.Path && HasMembers
+    private bool IsPeerRequest(HttpContext context) => context.Request.Path.Value == HttpTunnel.Path && HasMembers
         && (context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true, Protocol: HttpTunnel.Protocol }
             || (context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true }
                 && context.Request.Headers.Upgrade == HttpTunnel.Protocol));
@@ -74,7 +74,8 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
     {
         // A request for an unknown cluster goes to the first member, which rejects it with the same error as over TCP.
         HttpConnections[] members = _members;
-        HttpConnections member = Array.Find(members, one => context.Request.Headers[HttpTunnel.ClusterHeader] == one.ClusterId) ?? members[0];
+        HttpConnections member = Array.Find(members, candidate => context.Request.Headers[HttpTunnel.ClusterHeader] == candidate.ClusterId)
+            ?? members[0];
         if (member.IsClosed)
         {
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
@@ -84,8 +85,9 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
         Stream stream = context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true } connect
             ? await connect.AcceptAsync().ConfigureAwait(false)
             : await UpgradeAsync(context).ConfigureAwait(false);
-        ConnectionInfo at = context.Connection;
-        await member.ServeAsync(stream, At(at.RemoteIpAddress, at.RemotePort), At(at.LocalIpAddress, at.LocalPort)).ConfigureAwait(false);
+        ConnectionInfo connection = context.Connection;
+        await member.ServeAsync(stream, ToEndPoint(connection.RemoteIpAddress, connection.RemotePort), ToEndPoint(
+            connection.LocalIpAddress, connection.LocalPort)).ConfigureAwait(false);
     }
 
     private static Task<Stream> UpgradeAsync(HttpContext context)
@@ -105,5 +107,5 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
         features.Get<IHttpMetricsTagsFeature>()?.MetricsDisabled = true;
     }
 
-    private static IPEndPoint? At(IPAddress? address, int port) => address is null ? null : HttpConnections.At(address, port);
+    private static IPEndPoint? ToEndPoint(IPAddress? address, int port) => address is null ? null : HttpConnections.ToEndPoint(address, port);
 }

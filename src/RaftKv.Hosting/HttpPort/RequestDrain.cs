@@ -31,7 +31,7 @@ internal sealed class RequestDrain
             return _drained.Task;
         foreach ((IConnectionLifetimeNotificationFeature connection, _) in _connections)
             connection.RequestClose();
-        Leave();
+        DecrementInFlight();
         return _drained.Task;
     }
 
@@ -54,7 +54,7 @@ internal sealed class RequestDrain
         }
         finally
         {
-            Leave();
+            DecrementInFlight();
         }
     }
 
@@ -68,7 +68,7 @@ internal sealed class RequestDrain
         connection?.RequestClose();
     }
 
-    private void Leave()
+    private void DecrementInFlight()
     {
         if (Interlocked.Decrement(ref _requests) == 0)
             _drained.TrySetResult();

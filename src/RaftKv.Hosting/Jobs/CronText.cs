@@ -25,7 +25,7 @@ internal sealed class CronText(string cron)
         }
         // Five fields without a question mark come from crontab, which numbers the days as Cronos does. Quartz rejects day 0.
         string[] weekdays = [.. weekday.Split(',').SelectMany(static item => item.Split('#', '/')[0].Split('-'))];
-        if ((HasSeconds || day == "?") && weekdays.Any(static one => one is [>= '1' and <= '7', ..]) && !weekdays.Contains("0"))
+        if ((HasSeconds || day == "?") && weekdays.Any(static part => part is [>= '1' and <= '7', ..]) && !weekdays.Contains("0"))
             yield return "Day 1 of the week is Monday here, but Sunday in Quartz and Amazon EventBridge. Use names such as MON-FRI.";
         if (day[0] is not ('*' or '?') && weekday[0] is not ('*' or '?'))
         {

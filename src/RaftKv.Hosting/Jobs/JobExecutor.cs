@@ -105,7 +105,7 @@ internal sealed class JobExecutor(
             {
                 return await store.TryCommitAsync(commit, CancellationToken.None).ConfigureAwait(false) is null or { Succeeded: true };
             }
-            catch (RaftKvException failure) when (TransientFailures.IsPassing(store, failure) && attempt < CommitAttemptsMax)
+            catch (RaftKvException failure) when (TransientFailures.IsTransient(store, failure) && attempt < CommitAttemptsMax)
             {
                 await Task.Delay(CommitRetryInterval, StoreEnvironment.TimeOf(store), CancellationToken.None).WaitAsync(registration.Lease.Ended)
                     .ConfigureAwait(false);

@@ -12,8 +12,8 @@ internal sealed class JobOperations(IKeyValueStore store, TimeProvider clock)
     /// <summary>Lists the jobs from one member's copy, which works without a leader.</summary>
     public async Task<JobList> ListAsync(Func<KeyValue, bool>? isVisible, CancellationToken cancellationToken)
     {
-        RangeOptions local = new() { Serializable = true, Limit = KeysMax };
-        RangeResult found = await store.RangeAsync(KeyRange.Prefix(JobKeys.Root), local, cancellationToken).ConfigureAwait(false);
+        RangeOptions localRead = new() { Serializable = true, Limit = KeysMax };
+        RangeResult found = await store.RangeAsync(KeyRange.Prefix(JobKeys.Root), localRead, cancellationToken).ConfigureAwait(false);
         DateTimeOffset now = clock.GetUtcNow();
         IEnumerable<JobStatus> jobs = found.Items.Where(pair => isVisible?.Invoke(pair) ?? true)
             .GroupBy(static pair => pair.KeyText[JobKeys.Root.Length..].Split('/')[0])

@@ -22,22 +22,30 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
 
     /// <param name="state">The stored state, or null for a new job.</param>
     /// <param name="now">This replica's clock.</param>
-    /// <param name="others">The clock readings of the other replicas.</param>
+    /// <param name="peerClocks">The clock readings of the other replicas.</param>
     /// <param name="age">How long ago a new job was started. Its due times count from then.</param>
     /// <param name="trigger">The due time of a requested extra run, or null.</param>
     /// <returns>The state to store, or null to wait. If it has an unfinished due time, storing it starts an attempt.</returns>
-    public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> others, TimeSpan age, DateTimeOffset? trigger)
+    public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> peerClocks, TimeSpan age, DateTimeOffset? trigger)
     {
-        DateTimeOffset[] clocks = [.. others.Append(now).Order()];
+        DateTimeOffset[] clocks = [.. peerClocks.Append(now).Order()];
         // If exactly half of the clocks are far behind the job's cursor, ignore that half. Otherwise one bad clock out of two could stop the job.
         if (state is not null && 2 * clocks.Count(state.IsAheadOf) == clocks.Length)
             clocks = clocks[(clocks.Length / 2)..];
-        DateTimeOffset passed = MajorityClock.Reached(clocks);
-        bool needsPeers = clocks.Length == 1 && state is not null && (state.HasPeers || state.IsAheadOf(passed));
+        DateTimeOffset majorityTime = MajorityClock.MajorityTime(clocks);
+        bool needsPeers = clocks.Length == 1 && state is not null && (state.HasPeers || state.IsAheadOf(majorityTime));
         _aloneSince = needsPeers ? _aloneSince ?? timers.GetTimestamp() : null;
 
         if (state is null)
-            return new JobState { Version = JobState.CurrentVersion, Schedule = job.Schedule.Definition, Cursor = passed - age, Completed = [] };
+        {
+            return new JobState
+            {
+                Version = JobState.CurrentVersion,
+                Schedule = job.Schedule.Definition,
+                Cursor = majorityTime - age,
+                Completed = [],
+            };
+        }
         if (state.Pending is not null)
             return state with { RetryAt = null };
         if ((state.Triggered?.DueTime ?? trigger) is { } requested)
@@ -49,17 +57,17 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
         if (clocks.Length >= 3 && !state.HasPeers)
         {
             // A new job's first replica set the cursor by its own clock. If that was behind, skip ahead, so the gap is not treated as missed.
-            bool wasCreatedBehind = state.LastRun is null && passed - now > JobState.ClockTolerance;
-            return state with { HasPeers = true, Cursor = wasCreatedBehind ? passed : state.Cursor };
+            bool wasCreatedBehind = state.LastRun is null && majorityTime - now > JobState.ClockTolerance;
+            return state with { HasPeers = true, Cursor = wasCreatedBehind ? majorityTime : state.Cursor };
         }
-        return state.IsAheadOf(passed) ? state.Rewind(passed) : Advance(state, passed);
+        return state.IsAheadOf(majorityTime) ? state.Rewind(majorityTime) : Advance(state, majorityTime);
     }
 
     // A changed schedule takes effect when this replica first sees it. Runs that were due under the old schedule until then still happen.
-    private JobState? Advance(JobState state, DateTimeOffset passed)
+    private JobState? Advance(JobState state, DateTimeOffset majorityTime)
     {
         bool isChanged = state.Schedule != job.Schedule.Definition;
-        DateTimeOffset until = isChanged && _scheduleChangedAt < passed ? _scheduleChangedAt.Value : passed;
+        DateTimeOffset until = isChanged && _scheduleChangedAt < majorityTime ? _scheduleChangedAt.Value : majorityTime;
         _scheduleChangedAt = isChanged ? until : null;
         if (state.FindDue(job.ScheduleOf(state), until, job.Missed) is { } due)
             return state with { Pending = due };

@@ -89,9 +89,9 @@ internal sealed class JobSchedule
         bool isWindows = OperatingSystem.IsWindows();
         string example = isWindows ? "W. Europe Standard Time" : "Europe/Berlin";
         string advice = $"Use an ID such as '{example}' or 'UTC'.";
-        bool isOfWindows = id.Contains(" Time", StringComparison.OrdinalIgnoreCase) || id is ['U', 'T', 'C', '+' or '-', _, _];
-        bool isOfOtherPlatform = isWindows ? id.Contains('/', StringComparison.Ordinal) : isOfWindows;
-        if (isOfOtherPlatform && !TimeZoneInfo.TryConvertIanaIdToWindowsId("Europe/Berlin", out _))
+        bool isWindowsId = id.Contains(" Time", StringComparison.OrdinalIgnoreCase) || id is ['U', 'T', 'C', '+' or '-', _, _];
+        bool isOtherPlatformId = isWindows ? id.Contains('/', StringComparison.Ordinal) : isWindowsId;
+        if (isOtherPlatformId && !TimeZoneInfo.TryConvertIanaIdToWindowsId("Europe/Berlin", out _))
         {
             advice = $".NET needs ICU to translate {(isWindows ? "an IANA" : "a Windows")} time zone ID, and this process runs without ICU. {advice} "
                 + "Alternatively, install ICU and turn InvariantGlobalization off.";

@@ -56,7 +56,8 @@ internal sealed class JobScheduler(
         {
             try
             {
-                WaitEntry entry = await store.Services.EnterAsync(job.Keys.Replicas, Encode(clock.GetUtcNow()), leaving.Token).ConfigureAwait(false);
+                WaitEntry entry = await store.Services.RegisterOnceAsync(
+                    job.Keys.Replicas, Encode(clock.GetUtcNow()), leaving.Token).ConfigureAwait(false);
                 await ServeAsync(entry, draining, stopping).ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (draining.IsCancellationRequested || stopping.IsCancellationRequested)
@@ -84,15 +85,15 @@ internal sealed class JobScheduler(
     }
 
     // A read that an attempt began may return after the scheduler's next read.
-    private void Observe(JobSnapshot found)
+    private void Observe(JobSnapshot snapshot)
     {
         lock (_lock)
-            _snapshot = found.Revision < _snapshot?.Revision ? _snapshot : found;
+            _snapshot = snapshot.Revision < _snapshot?.Revision ? _snapshot : snapshot;
     }
 
     private void Report(Exception failure)
     {
-        bool isOutage = TransientFailures.IsPassing(store, failure);
+        bool isOutage = TransientFailures.IsTransient(store, failure);
         if (isOutage && _problem is null)
             JobLog.Unavailable(logger, job.Name, failure.Message);
         else if (!isOutage && _problem != failure.Message)
@@ -104,13 +105,13 @@ internal sealed class JobScheduler(
     {
         try
         {
-            registration.Monitor();
+            registration.StartMonitoring();
             // Stopping cancels the job, but keeps the registration until the job has returned, so that no other replica starts meanwhile.
-            using CancellationTokenRegistration stop = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).Tell(), registration.Lease);
+            using CancellationTokenRegistration stop = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).NotifyEnded(), registration.Lease);
             JobPlanner planner = new(job, _timers);
-            bool stays = true;
-            while (stays && registration.IsHeld && !draining.IsCancellationRequested)
-                stays = await StepAsync(registration, planner, draining, stopping).ConfigureAwait(false);
+            bool staysRegistered = true;
+            while (staysRegistered && registration.IsHeld && !draining.IsCancellationRequested)
+                staysRegistered = await StepAsync(registration, planner, draining, stopping).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (registration.Lease.Ended.IsCancellationRequested)
         {
@@ -118,7 +119,7 @@ internal sealed class JobScheduler(
         }
         finally
         {
-            await registration.LeaveAsync().ConfigureAwait(false);
+            await registration.ReleaseAsync().ConfigureAwait(false);
         }
     }
 
@@ -126,40 +127,40 @@ internal sealed class JobScheduler(
     private async Task<bool> StepAsync(WaitEntry registration, JobPlanner planner, CancellationToken draining, CancellationToken stopping)
     {
         CancellationToken ended = registration.Lease.Ended;
-        JobSnapshot found = await JobSnapshot.ReadAsync(store, job.Keys, ended).ConfigureAwait(false);
-        _start = found.StateRevision == 0 ? _start : null;
-        if (found.Problem is { } unreadable)
+        JobSnapshot snapshot = await JobSnapshot.ReadAsync(store, job.Keys, ended).ConfigureAwait(false);
+        _start = snapshot.StateRevision == 0 ? _start : null;
+        if (snapshot.Problem is { } unreadable)
             throw new InvalidDataException(unreadable);
         lock (_lock)
-            _snapshot = found;
-        (JobState? state, KeyValue[] replicas) = (found.State, found.Replicas);
-        if (Array.Find(replicas, one => one.CreateRevision == registration.Revision) is not { } own)
+            _snapshot = snapshot;
+        (JobState? state, KeyValue[] replicas) = (snapshot.State, snapshot.Replicas);
+        if (Array.Find(replicas, pair => pair.CreateRevision == registration.Revision) is not { } ownEntry)
             return false;
         if (_executor.EndBackoff(state) && replicas.Length > 1)
             return false;
 
         DateTimeOffset now = clock.GetUtcNow();
-        if (own != replicas[0])
+        if (ownEntry != replicas[0])
         {
-            if (state is not null && (JobKeys.TimeOf(own) is not { } published || Vote(state, published) != Vote(state, now)))
+            if (state is not null && (JobKeys.TimeOf(ownEntry) is not { } published || EvaluateClock(state, published) != EvaluateClock(state, now)))
             {
-                Operation publish = Operation.Put(own.Key, Encode(now), new PutOptions { Lease = own.Lease });
+                Operation publish = Operation.Put(ownEntry.Key, Encode(now), new PutOptions { Lease = ownEntry.Lease });
                 await store.TransactAsync(Transaction.When(registration.Guard).Then(publish), ended).ConfigureAwait(false);
                 return true;
             }
         }
         else if (_executor.Backoff is null
-            && planner.Decide(state, now, replicas[1..].Select(JobKeys.TimeOf).OfType<DateTimeOffset>(), AgeAt(now), found.Trigger) is { } next
-            && !(found.IsPaused && next.Unfinished is not null))
+            && planner.Decide(state, now, replicas[1..].Select(JobKeys.TimeOf).OfType<DateTimeOffset>(), AgeAt(now), snapshot.Trigger) is { } next
+            && !(snapshot.IsPaused && next.Unfinished is not null))
         {
             next = next with { Attempt = next.Unfinished is null ? null : new JobState.RunStart(registration.Revision, now, job.Timeout) };
-            if (await TryStoreAsync(registration, found, next).ConfigureAwait(false) is not { } revision || next.Unfinished is null)
+            if (await TryStoreAsync(registration, snapshot, next).ConfigureAwait(false) is not { } revision || next.Unfinished is null)
                 return true;
             return registration.IsHeld && !draining.IsCancellationRequested
                 && await _executor.RunAsync(next, revision, registration, Observe, stopping).ConfigureAwait(false);
         }
         _problem = null;
-        await WaitAsync(found, now, planner, ended, draining).ConfigureAwait(false);
+        await WaitAsync(snapshot, now, planner, ended, draining).ConfigureAwait(false);
         return true;
     }
 
@@ -169,44 +170,44 @@ internal sealed class JobScheduler(
         : TimeSpan.Zero;
 
     // Returns the revision of the write, or null if the job has changed since it was read.
-    private async Task<long?> TryStoreAsync(WaitEntry registration, JobSnapshot found, JobState next)
+    private async Task<long?> TryStoreAsync(WaitEntry registration, JobSnapshot snapshot, JobState next)
     {
-        Compare isNotPausedSince = Compare.ModRevision(job.Keys.Paused).Less(found.Revision + 1);
-        Transaction change = Transaction.When(registration.Guard, Compare.ModRevision(job.Keys.State).Equal(found.StateRevision), isNotPausedSince)
+        Compare isNotPausedSince = Compare.ModRevision(job.Keys.Paused).Less(snapshot.Revision + 1);
+        Transaction change = Transaction.When(registration.Guard, Compare.ModRevision(job.Keys.State).Equal(snapshot.StateRevision), isNotPausedSince)
             .Then(Operation.Put(job.Keys.State, next.Write(), null));
         TransactionResult result = await store.TransactAsync(change, registration.Lease.Ended).ConfigureAwait(false);
         if (!result.Succeeded)
             return null;
-        Observe(found with { State = next, StateRevision = result.Revision, Revision = result.Revision });
+        Observe(snapshot with { State = next, StateRevision = result.Revision, Revision = result.Revision });
         _problem = null;
-        if (next.Cursor < found.State?.Cursor)
-            JobLog.Rewound(logger, job.Name, found.State.Cursor, next.Cursor);
+        if (next.Cursor < snapshot.State?.Cursor)
+            JobLog.Rewound(logger, job.Name, snapshot.State.Cursor, next.Cursor);
         return result.Revision;
     }
 
     // Reduces a clock reading to the two facts that the planner uses: which due time has passed, and whether the clock is far behind the cursor.
-    private (DateTimeOffset? Due, bool IsBehind) Vote(JobState? state, DateTimeOffset reading) =>
+    private (DateTimeOffset? Due, bool IsBehind) EvaluateClock(JobState? state, DateTimeOffset reading) =>
         state is null ? default : (state.FindDue(job.ScheduleOf(state), reading, MissedRuns.RunOnce), state.IsAheadOf(reading));
 
     // Returns when the job's keys or the result of Vote have changed, or a timeout has passed.
-    private async Task WaitAsync(JobSnapshot found, DateTimeOffset since, JobPlanner planner, CancellationToken ended, CancellationToken draining)
+    private async Task WaitAsync(JobSnapshot snapshot, DateTimeOffset since, JobPlanner planner, CancellationToken ended, CancellationToken draining)
     {
-        JobState? state = found.State;
+        JobState? state = snapshot.State;
         using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(ended, draining);
-        Task changed = ChangeWait.NextAsync(store, job.Keys.All, found.Revision, onlyDeletes: false, done.Token).AsTask();
+        Task changed = ChangeWait.NextAsync(store, job.Keys.All, snapshot.Revision, onlyDeletes: false, done.Token).AsTask();
         Task woken = Task.WhenAny(
             changed, _executor.Backoff ?? changed, planner.WaitsForPeers ? Task.Delay(RetryInterval, _timers, CancellationToken.None) : changed);
         try
         {
             JobSchedule schedule = state is null ? job.Schedule : job.ScheduleOf(state);
-            (DateTimeOffset?, bool) vote = Vote(state, since);
+            (DateTimeOffset?, bool) evaluation = EvaluateClock(state, since);
             while (!woken.IsCompleted)
             {
                 DateTimeOffset now = clock.GetUtcNow();
-                TimeSpan delay = schedule.Next(now) - now is { } left && left < ClockPollInterval ? left : ClockPollInterval;
+                TimeSpan delay = schedule.Next(now) - now is { } remaining && remaining < ClockPollInterval ? remaining : ClockPollInterval;
                 Task tick = Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(delay.TotalMilliseconds)), clock, CancellationToken.None);
                 // The clock is read again after the timer is set, or a fake clock that advances in between would go unnoticed.
-                if (Vote(state, clock.GetUtcNow()) != vote)
+                if (EvaluateClock(state, clock.GetUtcNow()) != evaluation)
                     break;
                 await Task.WhenAny(woken, tick).ConfigureAwait(false);
             }

@@ -4,7 +4,7 @@ using RaftKv.Hosting.Running;
 namespace RaftKv.Hosting.Jobs;
 
 /// <summary>Runs a job's scheduler while the application runs.</summary>
-internal sealed class JobService(JobScheduler scheduler, WorkGate gate) : BackgroundService
+internal sealed class JobService(JobScheduler scheduler, BackgroundWorkGate gate) : BackgroundService
 {
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
@@ -13,5 +13,5 @@ internal sealed class JobService(JobScheduler scheduler, WorkGate gate) : Backgr
     }
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-        gate.Admits($"The job {scheduler.Job.Name}") ? scheduler.RunAsync(gate.Stopping, stoppingToken) : Task.CompletedTask;
+        gate.Allows($"The job {scheduler.Job.Name}") ? scheduler.RunAsync(gate.Stopping, stoppingToken) : Task.CompletedTask;
 }

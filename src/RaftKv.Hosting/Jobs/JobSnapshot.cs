@@ -9,7 +9,7 @@ internal sealed record JobSnapshot
     public JobSnapshot(JobKeys keys, IReadOnlyList<KeyValue> pairs, long revision)
     {
         (Keys, Revision, IsPaused, Trigger) = (keys, revision, Find(keys.Paused) is not null, JobKeys.TimeOf(Find(keys.Trigger)));
-        Replicas = [.. pairs.Where(ContenderKey.Is).OrderBy(static replica => replica.CreateRevision)];
+        Replicas = [.. pairs.Where(ContenderKey.Matches).OrderBy(static replica => replica.CreateRevision)];
         if (Find(keys.State) is not { } stored)
             return;
         StateRevision = stored.ModRevision;

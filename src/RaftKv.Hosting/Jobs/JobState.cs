@@ -94,7 +94,9 @@ internal sealed record JobState
     public JobState Complete(JobSchedule schedule, DateTimeOffset due, DateTimeOffset now) => this with
     {
         Cursor = Triggered is null ? due : Cursor,
-        Completed = Triggered is null ? Including(new TimeRange(schedule.Next(Position(due)) == due ? Position(due) : due, due)) : Completed,
+        Completed = Triggered is null
+            ? CompletedRangesWith(new TimeRange(schedule.Next(Position(due)) == due ? Position(due) : due, due))
+            : Completed,
         Pending = null,
         Triggered = null,
         Attempt = null,
@@ -103,13 +105,13 @@ internal sealed record JobState
     };
 
     /// <summary>Moves the cursor back. The old position is kept, so that returning to it does not look like downtime.</summary>
-    public JobState Rewind(DateTimeOffset time) => this with { Cursor = time, Completed = Including(new TimeRange(Cursor, Cursor)) };
+    public JobState Rewind(DateTimeOffset time) => this with { Cursor = time, Completed = CompletedRangesWith(new TimeRange(Cursor, Cursor)) };
 
     // Returns the cursor or, if it is later, the end of the last completed range that starts at or before the given time.
     private DateTimeOffset Position(DateTimeOffset time) =>
         Completed.Where(range => range.From <= time).Select(static range => range.To).Append(Cursor).Max();
 
-    private List<TimeRange> Including(TimeRange added)
+    private List<TimeRange> CompletedRangesWith(TimeRange added)
     {
         List<TimeRange> ranges = [.. Completed.Append(added).OrderBy(static range => range.From)];
         // Merges ranges to bound their number. Merging across a gap can skip due times, but never repeats one. The shortest gap skips the fewest.

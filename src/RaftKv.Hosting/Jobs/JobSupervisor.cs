@@ -60,24 +60,24 @@ internal sealed class JobSupervisor(
     {
         attempt.Cancel();
         // During shutdown, the host decides how long the job may take.
-        Task patience = stopping.IsCancellationRequested ? attempt.Returned : Task.Delay(grace, _timers, CancellationToken.None);
-        if (await Task.WhenAny(attempt.Returned, patience).ConfigureAwait(false) != attempt.Returned)
+        Task graceTimer = stopping.IsCancellationRequested ? attempt.Returned : Task.Delay(grace, _timers, CancellationToken.None);
+        if (await Task.WhenAny(attempt.Returned, graceTimer).ConfigureAwait(false) != attempt.Returned)
             JobLog.Abandoned(logger, job.Name, attempt.Run.DueTime, grace);
     }
 
     // Returns when someone else has written or deleted the state, so that the attempt can no longer commit.
     private async Task WaitUntilFencedAsync(long fencingToken, Action<JobSnapshot> observe, CancellationToken done)
     {
-        for (long seen = fencingToken; !done.IsCancellationRequested;)
+        for (long seenRevision = fencingToken; !done.IsCancellationRequested;)
         {
             try
             {
-                await ChangeWait.NextAsync(store, job.Keys.All, seen, onlyDeletes: false, done).ConfigureAwait(false);
+                await ChangeWait.NextAsync(store, job.Keys.All, seenRevision, onlyDeletes: false, done).ConfigureAwait(false);
                 JobSnapshot found = await JobSnapshot.ReadAsync(store, job.Keys, done).ConfigureAwait(false);
                 observe(found);
                 if (found.StateRevision != fencingToken)
                     return;
-                seen = found.Revision;
+                seenRevision = found.Revision;
             }
             catch (RaftKvException)
             {

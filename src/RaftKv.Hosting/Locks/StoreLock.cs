@@ -5,4 +5,4 @@ namespace RaftKv.Hosting.Locks;
 
 /// <summary>Implements DistributedLock's lock interface on the store.</summary>
 internal sealed class StoreLock(string name, Func<TimeSpan, CancellationToken, ValueTask<Hold?>> acquire)
-    : Claim(name, acquire), IDistributedLock;
+    : LockAdapter(name, acquire), IDistributedLock;

@@ -7,29 +7,30 @@ namespace RaftKv.Hosting.Locks;
 internal sealed class StoreLockProvider(IKeyValueStore store)
     : IDistributedLockProvider, IDistributedReaderWriterLockProvider, IDistributedSemaphoreProvider
 {
-    public IDistributedLock CreateLock(string name) => new StoreLock(name, Locking("locks", name, isShared: false));
+    public IDistributedLock CreateLock(string name) => new StoreLock(name, CreateAcquirer("locks", name, isShared: false));
 
     public IDistributedReaderWriterLock CreateReaderWriterLock(string name) => new StoreReaderWriterLock(
-        new Claim(name, Locking("readers-writers", name, isShared: true)), new Claim(name, Locking("readers-writers", name, isShared: false)));
+        new LockAdapter(name, CreateAcquirer("readers-writers", name, isShared: true)),
+        new LockAdapter(name, CreateAcquirer("readers-writers", name, isShared: false)));
 
     public IDistributedSemaphore CreateSemaphore(string name, int maxCount)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxCount, 1);
-        string place = Place("semaphores", name);
+        string key = KeyOf("semaphores", name);
         return new StoreSemaphore(name, maxCount, async (timeout, cancellationToken) =>
-            await store.Semaphores.AcquireOrDefaultAsync(place, maxCount, new WaitOptions { WaitTimeout = timeout }, cancellationToken)
+            await store.Semaphores.AcquireOrDefaultAsync(key, maxCount, new WaitOptions { WaitTimeout = timeout }, cancellationToken)
                 .InPlace());
     }
 
-    private Func<TimeSpan, CancellationToken, ValueTask<Hold?>> Locking(string kind, string name, bool isShared)
+    private Func<TimeSpan, CancellationToken, ValueTask<Hold?>> CreateAcquirer(string kind, string name, bool isShared)
     {
-        string place = Place(kind, name);
+        string key = KeyOf(kind, name);
         return async (timeout, cancellationToken) =>
-            await store.Locks.AcquireOrDefaultAsync(place, new LockOptions { WaitTimeout = timeout, Shared = isShared }, cancellationToken)
+            await store.Locks.AcquireOrDefaultAsync(key, new LockOptions { WaitTimeout = timeout, Shared = isShared }, cancellationToken)
                 .InPlace();
     }
 
-    private static string Place(string kind, string name)
+    private static string KeyOf(string kind, string name)
     {
         ArgumentNullException.ThrowIfNull(name);
         return $"{kind}/{Uri.EscapeDataString(name)}";

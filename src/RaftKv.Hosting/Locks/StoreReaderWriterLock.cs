@@ -3,7 +3,7 @@ using Medallion.Threading;
 namespace RaftKv.Hosting.Locks;
 
 /// <summary>Implements DistributedLock's reader-writer lock interface on the store.</summary>
-internal sealed class StoreReaderWriterLock(Claim read, Claim write) : IDistributedReaderWriterLock
+internal sealed class StoreReaderWriterLock(LockAdapter read, LockAdapter write) : IDistributedReaderWriterLock
 {
     public string Name => write.Name;
 

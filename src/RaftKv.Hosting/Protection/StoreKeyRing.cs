@@ -17,12 +17,12 @@ internal sealed class StoreKeyRing(IKeyValueStore store, string prefix, TimeProv
     // A key that is stored more than this long after the last read is assumed to be created explicitly by the application, and is always stored.
     private static readonly TimeSpan CreationTimeMax = TimeSpan.FromMinutes(1);
 
-    private Reading? _withoutKey;
+    private KeyRingRead? _lastReadWithoutKey;
 
     public IReadOnlyCollection<XElement> GetAllElements()
     {
         (XElement[] elements, long revision) = Read();
-        _withoutKey = Array.Exists(elements, IsActiveKey) ? null : new Reading(revision, time.GetTimestamp());
+        _lastReadWithoutKey = Array.Exists(elements, IsActiveKey) ? null : new KeyRingRead(revision, time.GetTimestamp());
         return elements;
     }
 
@@ -31,11 +31,12 @@ internal sealed class StoreKeyRing(IKeyValueStore store, string prefix, TimeProv
         ArgumentNullException.ThrowIfNull(element);
         string key = prefix + (string.IsNullOrEmpty(friendlyName) ? Guid.NewGuid().ToString() : friendlyName);
         string value = element.ToString(SaveOptions.DisableFormatting);
-        if (Interlocked.Exchange(ref _withoutKey, null) is { } read && time.GetElapsedTime(read.At) < CreationTimeMax && IsActiveKey(element))
+        if (Interlocked.Exchange(ref _lastReadWithoutKey, null) is { } read && time.GetElapsedTime(read.Timestamp) < CreationTimeMax
+            && IsActiveKey(element))
         {
-            Transaction first = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(read.Revision + 1))
+            Transaction putIfUnchanged = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(read.Revision + 1))
                 .Then(Operation.Put(key, value));
-            if (store.TransactAsync(first).AsTask().GetAwaiter().GetResult().Succeeded || Array.Exists(Read().Elements, IsActiveKey))
+            if (store.TransactAsync(putIfUnchanged).AsTask().GetAwaiter().GetResult().Succeeded || Array.Exists(Read().Elements, IsActiveKey))
                 return;
         }
         store.PutAsync(key, value).AsTask().GetAwaiter().GetResult();
@@ -51,5 +52,5 @@ internal sealed class StoreKeyRing(IKeyValueStore store, string prefix, TimeProv
         && (DateTimeOffset?)element.Element("activationDate") <= time.GetUtcNow() + ClockSkew
         && (DateTimeOffset?)element.Element("expirationDate") > time.GetUtcNow();
 
-    private sealed record Reading(long Revision, long At);
+    private sealed record KeyRingRead(long Revision, long Timestamp);
 }

@@ -13,26 +13,26 @@ internal sealed class HandlerSupervisor(string queue, TimeSpan? timeout, TimePro
     private readonly ConcurrentDictionary<QueueItem, long> _startedAt = new();
 
     /// <summary>The attempts that have run for too long, oldest first.</summary>
-    public (string Id, TimeSpan Age)[] Overdue => [.. _startedAt.Select(one => (one.Key.Id, Age: clock.GetElapsedTime(one.Value)))
-        .Where(one => one.Age > (timeout ?? HandlerPolicy.OverdueAfter)).OrderByDescending(static one => one.Age)];
+    public (string Id, TimeSpan Age)[] Overdue => [.. _startedAt.Select(attempt => (attempt.Key.Id, Age: clock.GetElapsedTime(attempt.Value)))
+        .Where(attempt => attempt.Age > (timeout ?? HandlerPolicy.OverdueAfter)).OrderByDescending(static attempt => attempt.Age)];
 
     /// <exception cref="TimeoutException">The timeout has passed, or the handler has ignored its cancellation.</exception>
     public async Task RunAsync(QueueItem item, Func<CancellationToken, Task> handle)
     {
-        using CancellationTokenSource? late = timeout is { } limit ? new(limit, clock) : null;
-        using CancellationTokenSource? either = late is null ? null : CancellationTokenSource.CreateLinkedTokenSource(item.Lost);
+        using CancellationTokenSource? timeoutSource = timeout is { } limit ? new(limit, clock) : null;
+        using CancellationTokenSource? linked = timeoutSource is null ? null : CancellationTokenSource.CreateLinkedTokenSource(item.Lost);
         _startedAt[item] = clock.GetTimestamp();
         try
         {
             // With a timeout, the handler starts on another thread, so that the timeout also applies if the handler blocks.
-            Task running = either?.Token is { } token ? Task.Run(() => handle(token), CancellationToken.None) : handle(item.Lost);
+            Task running = linked?.Token is { } token ? Task.Run(() => handle(token), CancellationToken.None) : handle(item.Lost);
             if (!running.IsCompleted)
-                await WaitAsync(item, running, either, late?.Token ?? default).ConfigureAwait(false);
+                await WaitAsync(item, running, linked, timeoutSource?.Token ?? default).ConfigureAwait(false);
             await running.ConfigureAwait(false);
             // A handler that returns because its token was canceled may have done only part of its work.
-            either?.Token.ThrowIfCancellationRequested();
+            linked?.Token.ThrowIfCancellationRequested();
         }
-        catch (OperationCanceledException canceled) when (late?.IsCancellationRequested == true)
+        catch (OperationCanceledException canceled) when (timeoutSource?.IsCancellationRequested == true)
         {
             throw new TimeoutException($"The handler did not finish within its Timeout of {timeout}.", canceled);
         }
@@ -42,13 +42,13 @@ internal sealed class HandlerSupervisor(string queue, TimeSpan? timeout, TimePro
         }
     }
 
-    private async Task WaitAsync(QueueItem item, Task running, CancellationTokenSource? handler, CancellationToken late)
+    private async Task WaitAsync(QueueItem item, Task running, CancellationTokenSource? handler, CancellationToken timeoutToken)
     {
         HeldLease lease = item.WaitEntry.Lease;
-        await running.WaitAsync(lease.Ended).WaitAsync(late).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await running.WaitAsync(lease.Ended).WaitAsync(timeoutToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         // An expired lease says nothing about the handler, so the concurrency limit still applies to it.
-        if (!lease.Lives)
-            await running.WaitAsync(late).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!lease.IsAlive)
+            await running.WaitAsync(timeoutToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (running.IsCompleted)
             return;
         _ = handler?.CancelAsync();
@@ -56,7 +56,7 @@ internal sealed class HandlerSupervisor(string queue, TimeSpan? timeout, TimePro
         if (running.IsCompleted)
             return;
         QueueLog.Detached(logger, item.Id, queue);
-        late.ThrowIfCancellationRequested();
+        timeoutToken.ThrowIfCancellationRequested();
         throw new TimeoutException($"The handler did not return within {CancellationGrace} after its token was canceled.");
     }
 }

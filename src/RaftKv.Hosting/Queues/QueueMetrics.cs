@@ -26,15 +26,15 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         meter.CreateObservableGauge("raftkv.queue.oldest.age", () => Observe(static status => status.OldestAge?.TotalSeconds), "s");
         meter.CreateObservableGauge("raftkv.queue.dead_letters", () => Observe(static status => status.DeadLetters), "{item}");
         string? problem = null;
-        for (bool isListed = false; !stoppingToken.IsCancellationRequested;)
+        for (bool isRegistered = false; !stoppingToken.IsCancellationRequested;)
         {
             QueueStatus? status = null;
             try
             {
                 status = await store.Queues.GetStatusAsync(name, stoppingToken).ConfigureAwait(false);
-                if (!isListed)
-                    await ListAsync(stoppingToken).ConfigureAwait(false);
-                (isListed, problem) = (true, null);
+                if (!isRegistered)
+                    await RegisterNameAsync(stoppingToken).ConfigureAwait(false);
+                (isRegistered, problem) = (true, null);
             }
             catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
             {
@@ -51,7 +51,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         }
     }
 
-    private async Task ListAsync(CancellationToken cancellationToken)
+    private async Task RegisterNameAsync(CancellationToken cancellationToken)
     {
         string key = QueueKeys.NameRoot + name;
         Transaction add = Transaction.When(Compare.Version(key).Equal(0)).Then(Operation.Put(key, ""));

@@ -9,7 +9,7 @@ namespace RaftKv.Hosting.Queues;
 /// <param name="gate">Decides whether the worker starts.</param>
 /// <param name="run">The worker. After its first token is canceled, it takes no new items. The second token abandons the items in progress.</param>
 [SuppressMessage("Usage", "CA2213", Justification = "A source without a timer holds nothing, and a host may be stopped after its disposal.")]
-internal sealed class QueueService(string queue, WorkGate gate, Func<CancellationToken, CancellationToken, Task> run) : BackgroundService
+internal sealed class QueueService(string queue, BackgroundWorkGate gate, Func<CancellationToken, CancellationToken, Task> run) : BackgroundService
 {
     private readonly CancellationTokenSource _aborting = new();
 
@@ -24,7 +24,7 @@ internal sealed class QueueService(string queue, WorkGate gate, Func<Cancellatio
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.Stopping);
-        if (gate.Admits($"The handler of the queue {queue}"))
+        if (gate.Allows($"The handler of the queue {queue}"))
             await run(stopping.Token, _aborting.Token).ConfigureAwait(false);
     }
 }

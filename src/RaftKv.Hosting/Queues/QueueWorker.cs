@@ -15,9 +15,9 @@ internal sealed class QueueWorker<T>(
     ILogger logger)
 {
     private const int CommitAttemptsMax = 10;
-    private const string ShutDown = "The last attempt did not finish: its replica was shut down.";
+    private const string ShutdownReason = "The last attempt did not finish: its replica was shut down.";
 
-    private readonly TakeOptions _taking = options.ForTaking();
+    private readonly TakeOptions _takeOptions = options.ToTakeOptions();
     private readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(1);
     private string? _problem;
 
@@ -33,7 +33,7 @@ internal sealed class QueueWorker<T>(
         BackgroundTrace.Suppress();
         QueueConsumer consumer = store.Queues.CreateConsumer(name, new HandlerPolicy(StoreEnvironment.TimeOf(store))
         {
-            Options = _taking,
+            Options = _takeOptions,
             Replica = Replica,
             Timeout = options.Timeout,
             DeadLettered = (id, record) => QueueLog.Exhausted(logger, id, name, record.Count, record.Reason),
@@ -77,7 +77,8 @@ internal sealed class QueueWorker<T>(
     {
         // The call can begin inside the span of the previous item.
         BackgroundTrace.Suppress();
-        return (await consumer.TakeAsync(_taking, new WaitDeadline(StoreEnvironment.TimeOf(store), _taking.WaitTimeout), stopping).InPlace()).Item;
+        return (await consumer.TakeAsync(
+            _takeOptions, new WaitDeadline(StoreEnvironment.TimeOf(store), _takeOptions.WaitTimeout), stopping).InPlace()).Item;
     }
 
     private async Task ProcessAsync(QueueConsumer consumer, QueueItem item, Action takeNext, CancellationToken stopping, CancellationToken aborting)
@@ -93,7 +94,7 @@ internal sealed class QueueWorker<T>(
                 await BackOffAsync(item).ConfigureAwait(false);
             else if (Deserialize(item, out T value) is not { } unreadable)
                 await AttemptAsync(item, value, takeNext).ConfigureAwait(false);
-            else if (await consumer.TryLeaveToOthersAsync(item).ConfigureAwait(false))
+            else if (await consumer.TryReturnUnreadableAsync(item).ConfigureAwait(false))
                 QueueLog.Unreadable(logger, item.Id, name, unreadable.Message);
             else
                 await AbandonAsync(item, unreadable).ConfigureAwait(false);
@@ -113,10 +114,10 @@ internal sealed class QueueWorker<T>(
     // The reason tells the next handler that no process has crashed, so that it does not delay the item.
     private async Task ReleaseAtShutdownAsync(QueueItem item)
     {
-        item.WaitEntry.Lease.Tell();
+        item.WaitEntry.Lease.NotifyEnded();
         try
         {
-            await item.AbandonAsync(reason: ShutDown).ConfigureAwait(false);
+            await item.AbandonAsync(reason: ShutdownReason).ConfigureAwait(false);
         }
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
@@ -129,7 +130,7 @@ internal sealed class QueueWorker<T>(
     {
         TimeSpan delay = options.DelayAfterUnfinished(item.Attempt - 1);
         QueueLog.Unfinished(logger, item.Id, name, item.Attempt - 1, delay);
-        return item.ReturnAsync(delay, AttemptRecord.Unfinished);
+        return item.ReturnAsync(delay, AttemptRecord.UnfinishedReason);
     }
 
     // Returns the failure, which can be any exception of a converter or a constructor.
@@ -185,7 +186,7 @@ internal sealed class QueueWorker<T>(
                     return;
                 throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
             }
-            catch (RaftKvException failure) when (TransientFailures.IsPassing(store, failure) && item.IsHeld && attempt < CommitAttemptsMax)
+            catch (RaftKvException failure) when (TransientFailures.IsTransient(store, failure) && item.IsHeld && attempt < CommitAttemptsMax)
             {
                 await PauseAsync().ConfigureAwait(false);
             }

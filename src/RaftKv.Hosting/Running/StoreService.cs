@@ -9,14 +9,14 @@ internal sealed class StoreService(
     KeyValueStore store, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> host, ILogger logger)
     : BackgroundService, IHostedLifecycleService
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StartTimeMax = TimeSpan.FromSeconds(10);
 
     private Task? _opening;
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        Begin();
+        BeginOpen();
         return Task.CompletedTask;
     }
 
@@ -24,7 +24,7 @@ internal sealed class StoreService(
     /// <remarks>Also starts opening the store, because not every host calls the methods of <see cref="IHostedLifecycleService"/>.</remarks>
     public override Task StartAsync(CancellationToken cancellationToken)
     {
-        Begin();
+        BeginOpen();
         return base.StartAsync(cancellationToken);
     }
 
@@ -39,7 +39,7 @@ internal sealed class StoreService(
     {
         PrepareStop();
         // The caller of StopAsync may allow less time than ShutdownTimeout.
-        cancellationToken.Register(store.EndGrace);
+        cancellationToken.Register(store.EndGracePeriod);
         return Task.CompletedTask;
     }
 
@@ -73,8 +73,8 @@ internal sealed class StoreService(
                 throw;
             // Let startup finish first, because a canceled startup throws from Main. The wait is bounded, because startup may itself be waiting for
             // the store.
-            using (CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStarted, stoppingToken))
-                await Task.Delay(StartTimeMax, TimeProvider.System, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            using (CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStarted, stoppingToken))
+                await Task.Delay(StartTimeMax, TimeProvider.System, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (failure is not RaftKvException || !_opening!.IsFaulted)
                 throw;
             // Stop without throwing. The reason is already logged, and the host would log it twice more with a stack trace.
@@ -85,7 +85,7 @@ internal sealed class StoreService(
     // Starts the leadership handover early, because the web server drains its requests first, which may last until the process is killed.
     private void PrepareStop() => _ = store.PrepareStopAsync(host.Value.ShutdownTimeout);
 
-    private void Begin()
+    private void BeginOpen()
     {
         if (_opening is not null)
             return;
@@ -99,7 +99,7 @@ internal sealed class StoreService(
 
     private async Task OpenAsync()
     {
-        for (string? told = null; !store.Completion.IsCompleted;)
+        for (string? loggedMessage = null; !store.Completion.IsCompleted;)
         {
             try
             {
@@ -114,10 +114,10 @@ internal sealed class StoreService(
             }
             catch (RaftKvException failure) when (options.KeepsTrying)
             {
-                if (failure.Message != told)
+                if (failure.Message != loggedMessage)
                     HostingLog.TriesAgain(logger, failure.Message);
-                told = failure.Message;
-                await Task.WhenAny(Task.Delay(Pause, options.TimeProvider), store.Completion).ConfigureAwait(false);
+                loggedMessage = failure.Message;
+                await Task.WhenAny(Task.Delay(RetryDelay, options.TimeProvider), store.Completion).ConfigureAwait(false);
             }
             catch (RaftKvException failure)
             {

@@ -8,7 +8,7 @@ internal static class TransientFailures
     /// <summary>
     /// Whether a retry may succeed. For a client, <see cref="RaftKvError.Stopped"/> is transient, because it also occurs while its servers restart.
     /// </summary>
-    public static bool IsPassing(IKeyValueStore store, Exception failed) => failed is CompactedException
-        || (failed is RaftKvException { Error: var error }
+    public static bool IsTransient(IKeyValueStore store, Exception failure) => failure is CompactedException
+        || (failure is RaftKvException { Error: var error }
             && (TransientErrors.Contains(error) || (error == RaftKvError.Stopped && !StoreEnvironment.IsEmbedded(store))));
 }

@@ -16,28 +16,28 @@ internal sealed class VersionedElection(IKeyValueStore store, string name, ReadO
 {
     private const string AssemblyVersion = @", Version=[\d.]+, Culture=[\w-]+, PublicKeyToken=\w+";
 
-    private readonly string _stable = WithoutVersions(name);
+    private readonly string _stableName = WithoutVersions(name);
 
-    private KeyRange Related => KeyRange.Prefix(name[..Regex.Match(name, AssemblyVersion).Index]);
+    private KeyRange VersionedKeys => KeyRange.Prefix(name[..Regex.Match(name, AssemblyVersion).Index]);
 
     /// <inheritdoc cref="Elections.LeadAsync(string, ReadOnlyMemory{byte}, HoldOptions, CancellationToken)"/>
     public IAsyncEnumerable<Leadership> LeadAsync(CancellationToken stopping) =>
-        _stable == name ? store.Elections.LeadAsync(name, value, options, stopping) : LeadAcrossVersionsAsync(stopping);
+        _stableName == name ? store.Elections.LeadAsync(name, value, options, stopping) : LeadAcrossVersionsAsync(stopping);
 
     private static string WithoutVersions(string name) => Regex.Replace(name, AssemblyVersion, "");
 
     private async IAsyncEnumerable<Leadership> LeadAcrossVersionsAsync([EnumeratorCancellation] CancellationToken stopping)
     {
-        await foreach (Leadership stable in store.Elections.LeadAsync(_stable, value, options, stopping).ConfigureAwait(false))
+        await foreach (Leadership stable in store.Elections.LeadAsync(_stableName, value, options, stopping).ConfigureAwait(false))
         {
-            RangeResult contenders = await store.RangeAsync(Related, cancellationToken: CancellationToken.None).ConfigureAwait(false);
+            RangeResult contenders = await store.RangeAsync(VersionedKeys, cancellationToken: CancellationToken.None).ConfigureAwait(false);
             string[] names = [.. contenders.Items.Select(ElectionOf).OfType<string>().Prepend(name).Distinct()];
             using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(stable.Lost);
             Task watching = CancelOnNewElectionAsync(names, contenders.Revision, end);
             try
             {
-                await foreach (Leadership term in WinAllAsync(names, end.Token).ConfigureAwait(false))
-                    yield return term;
+                await foreach (Leadership leadership in WinAllAsync(names, end.Token).ConfigureAwait(false))
+                    yield return leadership;
             }
             finally
             {
@@ -51,15 +51,15 @@ internal sealed class VersionedElection(IKeyValueStore store, string name, ReadO
     // is lost. The last one also has the highest fencing token.
     private async IAsyncEnumerable<Leadership> WinAllAsync(string[] names, [EnumeratorCancellation] CancellationToken end)
     {
-        await foreach (Leadership term in store.Elections.LeadAsync(names[0], value, options, end).ConfigureAwait(false))
+        await foreach (Leadership leadership in store.Elections.LeadAsync(names[0], value, options, end).ConfigureAwait(false))
         {
             if (names.Length == 1)
             {
-                yield return term;
+                yield return leadership;
                 yield break;
             }
 
-            await foreach (Leadership last in WinAllAsync(names[1..], term.Lost).ConfigureAwait(false))
+            await foreach (Leadership last in WinAllAsync(names[1..], leadership.Lost).ConfigureAwait(false))
                 yield return last;
             yield break;
         }
@@ -70,7 +70,7 @@ internal sealed class VersionedElection(IKeyValueStore store, string name, ReadO
         try
         {
             WatchOptions watch = new() { FromRevision = revision + 1, ExcludeDeletes = true };
-            await foreach (WatchBatch batch in store.WatchAsync(Related, watch, end.Token).ConfigureAwait(false))
+            await foreach (WatchBatch batch in store.WatchAsync(VersionedKeys, watch, end.Token).ConfigureAwait(false))
             {
                 if (batch.Events.Any(change => ElectionOf(change.Current!) is { } election && !names.Contains(election)))
                     return;
@@ -89,5 +89,5 @@ internal sealed class VersionedElection(IKeyValueStore store, string name, ReadO
     // Returns the contender's election if it is a versioned variant of this one, or null. A contender's key is the election's name, a slash and a
     // lease ID.
     private string? ElectionOf(KeyValue contender) => contender.Lease != 0 && contender.KeyText.LastIndexOf('/') is > 0 and var slash
-        && contender.KeyText[..slash] is var election && election != _stable && WithoutVersions(election) == _stable ? election : null;
+        && contender.KeyText[..slash] is var election && election != _stableName && WithoutVersions(election) == _stableName ? election : null;
 }

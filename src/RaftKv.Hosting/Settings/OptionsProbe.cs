@@ -36,11 +36,11 @@ internal sealed class OptionsProbe(IServiceCollection registered, IServiceProvid
         }
         return failures;
 
-        void Try(Type source, string? name, Action make)
+        void Try(Type source, string? name, Action create)
         {
             try
             {
-                make();
+                create();
             }
             catch (Exception failure)
             {

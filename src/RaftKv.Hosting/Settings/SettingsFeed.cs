@@ -14,14 +14,14 @@ internal sealed class SettingsFeed(
     // How many earlier versions of a key are searched for a valid value.
     private const int VersionsMax = 100;
 
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StartTimeMax = TimeSpan.FromSeconds(5);
 
     private readonly KeyRange _keys = KeyRange.Prefix(prefix);
 
     // The invalid values that were already handled. This keeps each from being logged and looked up in the history again whenever another key
     // changes.
-    private HashSet<(string Name, long Revision)> _told = [];
+    private HashSet<(string Name, long Revision)> _reportedInvalid = [];
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -40,8 +40,8 @@ internal sealed class SettingsFeed(
         BackgroundTrace.Suppress();
         // Wait until startup has finished. Otherwise a bad value that is read at startup, such as the web server's addresses, would fail every start,
         // and nobody could correct the key. The wait is bounded, because a service may block startup until a setting arrives.
-        using (CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(started, stoppingToken))
-            await Task.Delay(StartTimeMax, TimeProvider.System, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using (CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(started, stoppingToken))
+            await Task.Delay(StartTimeMax, TimeProvider.System, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (true)
         {
             try
@@ -52,7 +52,7 @@ internal sealed class SettingsFeed(
             {
                 // The watch fell behind a compaction. Reload all settings.
             }
-            catch (Exception ended) when (stoppingToken.IsCancellationRequested || HasEnded(ended))
+            catch (Exception ended) when (stoppingToken.IsCancellationRequested || IsStoreStopped(ended))
             {
                 // The store logs why it stopped.
                 return;
@@ -60,13 +60,13 @@ internal sealed class SettingsFeed(
             catch (RaftKvException failure)
             {
                 HostingLog.SettingsUnread(logger, failure.Message);
-                await Task.Delay(Pause, TimeProvider.System, stoppingToken).ConfigureAwait(false);
+                await Task.Delay(RetryDelay, TimeProvider.System, stoppingToken).ConfigureAwait(false);
             }
         }
     }
 
-    private bool HasEnded(Exception failed) => !TransientFailures.IsPassing(store, failed)
-        && failed is ObjectDisposedException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed };
+    private bool IsStoreStopped(Exception failure) => !TransientFailures.IsTransient(store, failure)
+        && failure is ObjectDisposedException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed };
 
     // Starts with a serializable read. Stale settings are acceptable at first, and are available without a quorum.
     private async Task FollowAsync(CancellationToken stoppingToken)
@@ -75,10 +75,10 @@ internal sealed class SettingsFeed(
         Dictionary<string, KeyValue> pairs = [];
         foreach (KeyValue pair in found.Items)
             pairs[IdOf(pair.Key)] = pair;
-        await ShowAsync(pairs, found.Revision, stoppingToken).ConfigureAwait(false);
+        await PublishAsync(pairs, found.Revision, stoppingToken).ConfigureAwait(false);
 
-        WatchOptions after = new() { FromRevision = found.Revision + 1 };
-        await foreach (WatchBatch batch in store.WatchAsync(_keys, after, stoppingToken).ConfigureAwait(false))
+        WatchOptions watchOptions = new() { FromRevision = found.Revision + 1 };
+        await foreach (WatchBatch batch in store.WatchAsync(_keys, watchOptions, stoppingToken).ConfigureAwait(false))
         {
             foreach (WatchEvent change in batch.Events)
             {
@@ -87,62 +87,62 @@ internal sealed class SettingsFeed(
                 else
                     pairs.Remove(IdOf(change.Key));
             }
-            await ShowAsync(pairs, batch.Revision, stoppingToken).ConfigureAwait(false);
+            await PublishAsync(pairs, batch.Revision, stoppingToken).ConfigureAwait(false);
         }
     }
 
-    private async Task ShowAsync(Dictionary<string, KeyValue> pairs, long revision, CancellationToken stoppingToken)
+    private async Task PublishAsync(Dictionary<string, KeyValue> pairs, long revision, CancellationToken stoppingToken)
     {
         Dictionary<string, KeyValue> settings = ByName(pairs);
-        Dictionary<string, Exception> refused = filter.Show(ValuesOf(settings));
-        if (Untold(settings, refused) is { Count: > 0 } bad)
+        Dictionary<string, Exception> refused = filter.PublishValid(ValuesOf(settings));
+        if (FindUnreported(settings, refused) is { Count: > 0 } invalid)
         {
-            await FallBackAsync(new Dictionary<string, KeyValue>(pairs), bad, stoppingToken).ConfigureAwait(false);
+            await FallBackAsync(new Dictionary<string, KeyValue>(pairs), invalid, stoppingToken).ConfigureAwait(false);
             // Try again: a value may have been rejected only because it depends on a value that the fallback has now supplied.
-            refused = filter.Show(ValuesOf(settings));
+            refused = filter.PublishValid(ValuesOf(settings));
         }
-        HashSet<(string, long)> told = [];
+        HashSet<(string, long)> reported = [];
         foreach ((string name, Exception reason) in refused)
         {
             // The pair is null if the rejected change is a deletion.
             KeyValue? pair = settings.GetValueOrDefault(name);
-            told.Add((name, pair?.ModRevision ?? 0));
-            if (!_told.Contains((name, pair?.ModRevision ?? 0)))
+            reported.Add((name, pair?.ModRevision ?? 0));
+            if (!_reportedInvalid.Contains((name, pair?.ModRevision ?? 0)))
                 HostingLog.SettingRefused(logger, pair?.KeyText ?? prefix + name.Replace(':', '/'), pair?.ModRevision ?? revision, reason.Message);
         }
-        _told = told;
+        _reportedInvalid = reported;
         progress.Advance(revision, pairs.Count);
     }
 
-    private List<KeyValue> Untold(Dictionary<string, KeyValue> settings, Dictionary<string, Exception> refused) =>
+    private List<KeyValue> FindUnreported(Dictionary<string, KeyValue> settings, Dictionary<string, Exception> refused) =>
     [
-        .. refused.Keys.Where(name => settings.TryGetValue(name, out KeyValue? pair) && !_told.Contains((name, pair.ModRevision)))
+        .. refused.Keys.Where(name => settings.TryGetValue(name, out KeyValue? pair) && !_reportedInvalid.Contains((name, pair.ModRevision)))
             .Select(name => settings[name]),
     ];
 
     // Searches the history for the last valid value. This process may never have seen it: it may predate the start, or have arrived in the same batch
     // as the invalid one.
-    private async Task FallBackAsync(Dictionary<string, KeyValue> pairs, List<KeyValue> bad, CancellationToken stoppingToken)
+    private async Task FallBackAsync(Dictionary<string, KeyValue> pairs, List<KeyValue> invalid, CancellationToken stoppingToken)
     {
-        for (int back = 0; back < VersionsMax; back++)
+        for (int depth = 0; depth < VersionsMax; depth++)
         {
-            bool isAnyOlder = false;
-            foreach (KeyValue pair in bad)
+            bool hasFallback = false;
+            foreach (KeyValue pair in invalid)
             {
                 KeyValue? older = await ReadOlderAsync(pair, stoppingToken).ConfigureAwait(false);
-                if (older is not null && !_told.Contains((NameOf(older), older.ModRevision)))
-                    (pairs[IdOf(pair.Key)], isAnyOlder) = (older, true);
+                if (older is not null && !_reportedInvalid.Contains((NameOf(older), older.ModRevision)))
+                    (pairs[IdOf(pair.Key)], hasFallback) = (older, true);
             }
             // Remove keys that have no earlier version only as a last resort, because another key's older value may make them valid.
-            if (!isAnyOlder)
+            if (!hasFallback)
             {
-                foreach (KeyValue first in bad.Where(static pair => pair.Version == 1))
-                    isAnyOlder |= pairs.Remove(IdOf(first.Key));
+                foreach (KeyValue first in invalid.Where(static pair => pair.Version == 1))
+                    hasFallback |= pairs.Remove(IdOf(first.Key));
             }
-            if (!isAnyOlder)
+            if (!hasFallback)
                 return;
             Dictionary<string, KeyValue> settings = ByName(pairs);
-            bad = Untold(settings, filter.Show(ValuesOf(settings), isFallback: true));
+            invalid = FindUnreported(settings, filter.PublishValid(ValuesOf(settings), isFallback: true));
         }
     }
 
@@ -150,8 +150,8 @@ internal sealed class SettingsFeed(
     {
         try
         {
-            ReadOptions before = new() { Serializable = true, Revision = pair.ModRevision - 1 };
-            return pair.Version == 1 ? null : await store.GetAsync(pair.Key, before, stoppingToken).ConfigureAwait(false);
+            ReadOptions readOptions = new() { Serializable = true, Revision = pair.ModRevision - 1 };
+            return pair.Version == 1 ? null : await store.GetAsync(pair.Key, readOptions, stoppingToken).ConfigureAwait(false);
         }
         catch (Exception unknown) when (unknown is CompactedException or FutureRevisionException)
         {

@@ -5,76 +5,76 @@ using Values = System.Collections.Immutable.ImmutableDictionary<string, string?>
 namespace RaftKv.Hosting.Settings;
 
 /// <summary>Applies only those setting changes to the configuration that the application can use. Not thread-safe.</summary>
-internal sealed class SettingsFilter(StoreSettings configuration, OptionsProbe options, ILogger logger)
+internal sealed class SettingsFilter(StoreConfigurationProvider configuration, OptionsProbe options, ILogger logger)
 {
     // With more rejected values than this, the search for values that are valid only in combination is skipped.
     private const int SuspectsMax = 16;
 
     // Values that made a listener throw. They are remembered, because retrying them would publish them again on every change of another key.
     private readonly Dictionary<string, (string? Value, Exception Reason)> _failedListeners = new(StringComparer.OrdinalIgnoreCase);
-    private Values _shown = Values.Empty.WithComparers(StringComparer.OrdinalIgnoreCase);
+    private Values _published = Values.Empty.WithComparers(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Publishes the valid subset of the wanted settings. Rejected settings keep their previous values.</summary>
-    /// <param name="wanted">All settings.</param>
+    /// <param name="desired">All settings.</param>
     /// <param name="isFallback">
     /// Whether older values replace rejected ones. The rejected values are still in the store, so they stay remembered.
     /// </param>
     /// <returns>The names of the rejected settings, each with the reason.</returns>
-    public Dictionary<string, Exception> Show(IReadOnlyDictionary<string, string> wanted, bool isFallback = false)
+    public Dictionary<string, Exception> PublishValid(IReadOnlyDictionary<string, string> desired, bool isFallback = false)
     {
         Dictionary<string, Exception> refused = new(StringComparer.OrdinalIgnoreCase);
         foreach ((string name, (string? value, Exception reason)) in _failedListeners)
         {
-            if (wanted.GetValueOrDefault(name) == value)
+            if (desired.GetValueOrDefault(name) == value)
                 refused[name] = reason;
             else if (!isFallback)
                 _failedListeners.Remove(name);
         }
         string[] changed =
         [
-            .. wanted.Keys.Union(_shown.Keys, StringComparer.OrdinalIgnoreCase)
-                .Where(name => wanted.GetValueOrDefault(name) != _shown.GetValueOrDefault(name) && !refused.ContainsKey(name))
+            .. desired.Keys.Union(_published.Keys, StringComparer.OrdinalIgnoreCase)
+                .Where(name => desired.GetValueOrDefault(name) != _published.GetValueOrDefault(name) && !refused.ContainsKey(name))
                 .Order(StringComparer.Ordinal),
         ];
         if (changed.Length == 0)
             return refused;
 
         // First test the changes without publishing them. Options that already fail with the current settings do not count against a change.
-        Values before = _shown;
-        Lazy<Dictionary<(Type, string?), Exception>> failing = new(() => configuration.Try(before, options.FindFailures));
-        Values good = Sift(before, changed, wanted, refused, values =>
-            configuration.Try(values, options.FindFailures).FirstOrDefault(failure => !failing.Value.ContainsKey(failure.Key)).Value);
+        Values before = _published;
+        Lazy<Dictionary<(Type, string?), Exception>> failing = new(() => configuration.RunWithTrial(before, options.FindFailures));
+        Values accepted = FilterValid(before, changed, desired, refused, values =>
+            configuration.RunWithTrial(values, options.FindFailures).FirstOrDefault(failure => !failing.Value.ContainsKey(failure.Key)).Value);
 
         // Listener failures can be detected only by publishing the values.
-        if (good == before || Publish(good) is null)
+        if (accepted == before || Publish(accepted) is null)
             return refused;
         changed = [.. changed.Where(name => !refused.ContainsKey(name))];
-        if (Publish(before) is { } always)
-            HostingLog.ListenerFailed(logger, always);
+        if (Publish(before) is { } unrelatedFailure)
+            HostingLog.ListenerFailed(logger, unrelatedFailure);
         else
-            good = Sift(before, changed, wanted, refused, Publish);
+            accepted = FilterValid(before, changed, desired, refused, Publish);
         foreach (string name in changed.Where(refused.ContainsKey))
-            _failedListeners.TryAdd(name, (wanted.GetValueOrDefault(name), refused[name]));
-        if (good != _shown)
-            Publish(good);
+            _failedListeners.TryAdd(name, (desired.GetValueOrDefault(name), refused[name]));
+        if (accepted != _published)
+            Publish(accepted);
         return refused;
     }
 
     // Bisects the changes, so that finding one bad value among n takes about 2 log n trials.
-    private static Values Sift(
-        Values good, string[] changed, IReadOnlyDictionary<string, string> wanted, Dictionary<string, Exception> refused,
-        Func<Values, Exception?> judge)
+    private static Values FilterValid(
+        Values accepted, string[] changed, IReadOnlyDictionary<string, string> desired, Dictionary<string, Exception> refused,
+        Func<Values, Exception?> validate)
     {
         List<string> suspects = [];
-        Take(changed);
+        Bisect(changed);
         // Retry the rejected values together, leaving out one at a time. A minimum and a maximum, for example, may be valid only in combination.
         if (changed.Length > 2 && suspects.Count is > 1 and <= SuspectsMax)
-            _ = suspects.Exists(left => TryTake([.. suspects.Where(name => name != left)]) is null);
-        return good;
+            _ = suspects.Exists(excluded => TryAccept([.. suspects.Where(name => name != excluded)]) is null);
+        return accepted;
 
-        void Take(string[] names)
+        void Bisect(string[] names)
         {
-            if (TryTake(names) is not { } failure)
+            if (TryAccept(names) is not { } failure)
                 return;
             if (names is [var name])
             {
@@ -82,17 +82,17 @@ internal sealed class SettingsFilter(StoreSettings configuration, OptionsProbe o
                 suspects.Add(name);
                 return;
             }
-            Take(names[..(names.Length / 2)]);
-            Take(names[(names.Length / 2)..]);
+            Bisect(names[..(names.Length / 2)]);
+            Bisect(names[(names.Length / 2)..]);
         }
 
-        Exception? TryTake(string[] names)
+        Exception? TryAccept(string[] names)
         {
-            Values tried = names.Aggregate(
-                good, (values, name) => wanted.TryGetValue(name, out string? value) ? values.SetItem(name, value) : values.Remove(name));
-            if (judge(tried) is { } failure)
+            Values candidate = names.Aggregate(
+                accepted, (values, name) => desired.TryGetValue(name, out string? value) ? values.SetItem(name, value) : values.Remove(name));
+            if (validate(candidate) is { } failure)
                 return failure;
-            good = tried;
+            accepted = candidate;
             Array.ForEach(names, name => refused.Remove(name));
             return null;
         }
@@ -100,10 +100,10 @@ internal sealed class SettingsFilter(StoreSettings configuration, OptionsProbe o
 
     private Exception? Publish(Values values)
     {
-        _shown = values;
+        _published = values;
         try
         {
-            configuration.Show(values);
+            configuration.Publish(values);
             return null;
         }
         catch (AggregateException failures)

@@ -5,14 +5,14 @@ namespace RaftKv.Hosting.Settings;
 /// </summary>
 internal sealed class SettingsProgress(string? storeKey, string prefix)
 {
-    private volatile Position? _shown;
+    private volatile Position? _published;
     private volatile Target? _target;
     private volatile bool _isDone;
 
     public string? StoreKey => storeKey;
 
     /// <summary>Records that all changes up to a revision are processed, and the number of keys at that revision.</summary>
-    public void Advance(long revision, int keys) => _shown = new Position(revision, keys);
+    public void Advance(long revision, int keys) => _published = new Position(revision, keys);
 
     /// <summary>Marks the feed as stopped, so that readiness no longer waits for it.</summary>
     public void End() => _isDone = true;
@@ -33,7 +33,8 @@ internal sealed class SettingsProgress(string? storeKey, string prefix)
         }
         // The watch skips writes to other keys, so it may never reach the target revision. It is enough to have seen the last put and to have the
         // same number of keys, which proves that no deletion is missing.
-        if (_shown is { } shown && (shown.Revision >= target.Revision || (shown.Revision >= target.LastPut && shown.Keys == target.Keys)))
+        if (_published is { } published
+            && (published.Revision >= target.Revision || (published.Revision >= target.LastPut && published.Keys == target.Keys)))
             _isDone = true;
         return _isDone;
     }

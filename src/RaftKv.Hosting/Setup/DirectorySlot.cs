@@ -10,7 +10,7 @@ namespace RaftKv.Hosting.Setup;
 /// The store locks its directory only when it opens, so two instances that start together could choose the same one. The reservation therefore takes
 /// its own lock, in the folder <c>.slots</c> next to the directories.
 /// </remarks>
-internal sealed class DirectorySlot(string path, IStorageDirectory? folder, IDisposable? held) : IDisposable
+internal sealed class DirectorySlot(string path, IStorageDirectory? folder, IDisposable? slotLock) : IDisposable
 {
     public string Path => path;
 
@@ -25,33 +25,33 @@ internal sealed class DirectorySlot(string path, IStorageDirectory? folder, IDis
     }
 
     /// <summary>Reserves the first free directory of <c>name-1</c>, <c>name-2</c> and so on. Returns null if all are in use.</summary>
-    /// <param name="first">The default directory, whose name ends with <c>-1</c>.</param>
+    /// <param name="firstPath">The default directory, whose name ends with <c>-1</c>.</param>
     /// <param name="count">The number of directories to try.</param>
-    public static DirectorySlot? Take(string first, int count) => Enumerable.Range(1, count)
-        .Select(number => TryTake($"{first[..first.LastIndexOf('-')]}-{number}")).FirstOrDefault(static slot => slot is not null);
+    public static DirectorySlot? Reserve(string firstPath, int count) => Enumerable.Range(1, count)
+        .Select(number => TryReserve($"{firstPath[..firstPath.LastIndexOf('-')]}-{number}")).FirstOrDefault(static slot => slot is not null);
 
     public void Dispose()
     {
-        held?.Dispose();
+        slotLock?.Dispose();
         folder?.Dispose();
     }
 
-    private static DirectorySlot? TryTake(string path)
+    private static DirectorySlot? TryReserve(string path)
     {
-        (IStorageDirectory? folder, IDisposable? held) = (null, null);
+        (IStorageDirectory? folder, IDisposable? slotLock) = (null, null);
         try
         {
             folder = OsDirectory.Open(System.IO.Path.Combine(System.IO.Path.GetDirectoryName(path)!, ".slots", System.IO.Path.GetFileName(path)));
-            held = folder.Lock();
+            slotLock = folder.Lock();
 
             // Check the directory's own lock too, because an earlier release or a tool uses a directory without reserving its slot.
             using IStorageDirectory data = OsDirectory.Open(path);
             data.Lock().Dispose();
-            return new DirectorySlot(path, folder, held);
+            return new DirectorySlot(path, folder, slotLock);
         }
         catch (StorageException e)
         {
-            held?.Dispose();
+            slotLock?.Dispose();
             folder?.Dispose();
 
             // Do not skip an unusable directory, because it may hold data. The store then reports why it cannot open the directory.

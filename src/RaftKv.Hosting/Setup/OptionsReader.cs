@@ -10,22 +10,22 @@ internal static class OptionsReader
     private const string Number = "a whole number";
 
     // For each supported type: a description of the expected format, and a parser that returns null for invalid text.
-    private static readonly Dictionary<Type, (string Wanted, Func<string, object?> Parse)> Types = new()
+    private static readonly Dictionary<Type, (string Wanted, Func<string, object?> Parse)> Parsers = new()
     {
         [typeof(string)] = ("a string", static text => text),
-        [typeof(bool)] = ("true or false", static text => ValueText.Switch(text)),
+        [typeof(bool)] = ("true or false", static text => ValueText.ParseBool(text)),
         [typeof(int)] = (Number, static text => int.TryParse(text, CultureInfo.InvariantCulture, out int value) ? value : null),
         [typeof(long)] = (Number, static text => long.TryParse(text, CultureInfo.InvariantCulture, out long value) ? value : null),
-        [typeof(TimeSpan)] = (DurationText.Wanted, static text => DurationText.Parse(text)),
-        [typeof(DateTimeOffset)] = (TimestampText.Wanted, static text => TimestampText.Parse(text)),
+        [typeof(TimeSpan)] = (DurationText.ExpectedFormat, static text => DurationText.Parse(text)),
+        [typeof(DateTimeOffset)] = (TimestampText.ExpectedFormat, static text => TimestampText.Parse(text)),
     };
 
-    private static readonly string[] Lists = [nameof(RaftKvOptions.Members), nameof(RaftKvOptions.Peers), nameof(RaftKvOptions.AlsoListen)];
+    private static readonly string[] ListOptions = [nameof(RaftKvOptions.Members), nameof(RaftKvOptions.Peers), nameof(RaftKvOptions.AlsoListen)];
 
-    private static readonly Dictionary<string, SettingRow> All = Settable(SettingTable<RaftKvOptions>.Rows);
+    private static readonly Dictionary<string, SettingRow> OptionsByName = Settable(SettingTable<RaftKvOptions>.Rows);
 
     /// <summary>The options that a configuration can set.</summary>
-    public static IEnumerable<string> Names => All.Keys;
+    public static IEnumerable<string> Names => OptionsByName.Keys;
 
     /// <summary>All valid keys: <see cref="Names"/> and the options that are subsections.</summary>
     public static IEnumerable<string> Keys => Names.Concat([nameof(RaftKvOptions.Backup), nameof(RaftKvOptions.Restore)]);
@@ -33,21 +33,21 @@ internal static class OptionsReader
     /// <summary>Sets the options from the section. An empty value counts as unset, as is usual for environment variables.</summary>
     /// <param name="section">The section.</param>
     /// <param name="options">The options.</param>
-    /// <param name="isOther">Whether a key belongs to another component, and so is not reported as unknown.</param>
+    /// <param name="isForeignKey">Whether a key belongs to another component, and so is not reported as unknown.</param>
     /// <param name="root">The configuration that contains the section.</param>
-    public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> isOther, IConfiguration root)
+    public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> isForeignKey, IConfiguration root)
     {
         options.Section = section.Path;
         foreach (IConfigurationSection setting in section.GetChildren())
         {
-            if (All.TryGetValue(setting.Key, out SettingRow? option))
+            if (OptionsByName.TryGetValue(setting.Key, out SettingRow? option))
                 Set(options, options, option, setting, root);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Backup), StringComparison.OrdinalIgnoreCase))
                 options.Backup = ReadGroup(options, options.Backup, setting);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Restore), StringComparison.OrdinalIgnoreCase))
                 options.Restore = ReadGroup(options, options.Restore, setting);
-            else if (!isOther(setting.Key))
-                options.Unreadable.Add(Unknown(setting, Nearest(setting.Key, Keys)));
+            else if (!isForeignKey(setting.Key))
+                options.ParseErrors.Add(DescribeUnknown(setting, NearestName(setting.Key, Keys)));
         }
     }
 
@@ -57,11 +57,12 @@ internal static class OptionsReader
     {
         Dictionary<string, SettingRow> known = Settable(SettingTable<T>.Rows);
         if (!string.IsNullOrEmpty(section.Value))
-            options.Unreadable.Add($"{section.Path} is '{SecretText.Show(section.Value)}', but must be a section; write {section.Path}:Folder.");
+            options.ParseErrors.Add($"{section.Path} is '{SecretText.Redact(section.Value)}', but must be a section; write {section.Path}:Folder.");
         foreach (IConfigurationSection setting in section.GetChildren())
         {
             if (!known.TryGetValue(setting.Key, out SettingRow? option))
-                options.Unreadable.Add(Unknown(setting, Outside(options, section, setting) ?? Nearest(setting.Key, known.Keys)));
+                options.ParseErrors.Add(
+                    DescribeUnknown(setting, FindTopLevelOption(options, section, setting) ?? NearestName(setting.Key, known.Keys)));
             else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
                 Set(options, group ??= new T(), option, setting, root: null);
         }
@@ -69,42 +70,43 @@ internal static class OptionsReader
     }
 
     private static Dictionary<string, SettingRow> Settable(IEnumerable<SettingRow> options) =>
-        options.Where(static option => Types.ContainsKey(option.Type)).ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
+        options.Where(static option => Parsers.ContainsKey(option.Type)).ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
 
-    private static string Unknown(IConfigurationSection setting, string meant) => $"{setting.Path} is not a RaftKv option. Did you mean {meant}?";
+    private static string DescribeUnknown(IConfigurationSection setting, string suggestion) =>
+        $"{setting.Path} is not a RaftKv option. Did you mean {suggestion}?";
 
     // Finds an option that is named after a group but is not in it, such as BackupEncryptionKey for Backup:EncryptionKey.
-    private static string? Outside(RaftKvOptions options, IConfigurationSection group, IConfigurationSection setting)
+    private static string? FindTopLevelOption(RaftKvOptions options, IConfigurationSection group, IConfigurationSection setting)
     {
-        string Bare(string name) => name.Replace(group.Key, "", StringComparison.OrdinalIgnoreCase);
-        return Names.Where(name => Bare(name) != name && Bare(name).Equals(Bare(setting.Key), StringComparison.OrdinalIgnoreCase))
+        string StripGroup(string name) => name.Replace(group.Key, "", StringComparison.OrdinalIgnoreCase);
+        return Names.Where(name => StripGroup(name) != name && StripGroup(name).Equals(StripGroup(setting.Key), StringComparison.OrdinalIgnoreCase))
             .Select(name => $"{options.Section}:{name}").FirstOrDefault();
     }
 
     private static void Set(RaftKvOptions options, object owner, SettingRow option, IConfigurationSection setting, IConfiguration? root)
     {
-        bool isList = Lists.Contains(option.Name);
+        bool isList = ListOptions.Contains(option.Name);
         bool isSize = option.Name.Contains("Bytes", StringComparison.Ordinal);
-        (string wanted, Func<string, object?> parse) = Types[option.Type];
-        string? mistake = null;
-        string? text = isList ? ConfiguredList.Read(setting, root, option.Name == nameof(RaftKvOptions.Members), out mistake) : setting.Value;
-        if (mistake is not null)
-            options.Unreadable.Add(mistake);
-        else if (!string.IsNullOrEmpty(text) && parse(isSize ? ValueText.InBytes(text) : text) is { } value)
+        (string expected, Func<string, object?> parse) = Parsers[option.Type];
+        string? error = null;
+        string? text = isList ? ConfiguredList.Read(setting, root, option.Name == nameof(RaftKvOptions.Members), out error) : setting.Value;
+        if (error is not null)
+            options.ParseErrors.Add(error);
+        else if (!string.IsNullOrEmpty(text) && parse(isSize ? ValueText.ExpandSize(text) : text) is { } value)
             option.Property.SetValue(owner, value);
         else if (!string.IsNullOrEmpty(text))
-            options.Unreadable.Add($"{setting.Path} is '{SecretText.Show(text)}', but must be {(isSize ? ValueText.SizeWanted : wanted)}.");
+            options.ParseErrors.Add($"{setting.Path} is '{SecretText.Redact(text)}', but must be {(isSize ? ValueText.ExpectedSize : expected)}.");
         else if (!isList && setting.GetChildren().Any())
-            options.Unreadable.Add($"{setting.Path} is a section or an array, but must be {wanted}.");
+            options.ParseErrors.Add($"{setting.Path} is a section or an array, but must be {expected}.");
     }
 
     // Finds the most similar name, by the number of shared letter pairs.
-    private static string Nearest(string name, IEnumerable<string> names)
+    private static string NearestName(string name, IEnumerable<string> names)
     {
-        HashSet<string> pairs = Pairs(name);
-        return names.MaxBy(known => 2.0 * Pairs(known).Count(pairs.Contains) / (known.Length + name.Length))!;
+        HashSet<string> bigrams = Bigrams(name);
+        return names.MaxBy(known => 2.0 * Bigrams(known).Count(bigrams.Contains) / (known.Length + name.Length))!;
     }
 
-    private static HashSet<string> Pairs(string name) =>
+    private static HashSet<string> Bigrams(string name) =>
         [.. Enumerable.Range(0, Math.Max(0, name.Length - 1)).Select(at => name.Substring(at, 2).ToUpperInvariant())];
 }

@@ -8,8 +8,8 @@ internal sealed class OptionsValidation(IHostEnvironment? environment = null) : 
 {
     public ValidateOptionsResult Validate(string? name, RaftKvOptions options)
     {
-        IReadOnlyList<string> mistakes = SetupOf(options, environment).FindMistakes();
-        return mistakes.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(mistakes);
+        IReadOnlyList<string> errors = SetupOf(options, environment).FindErrors();
+        return errors.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(errors);
     }
 
     public static StoreSetup SetupOf(RaftKvOptions options, IHostEnvironment? environment) =>

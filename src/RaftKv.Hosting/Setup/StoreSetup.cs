@@ -14,30 +14,30 @@ namespace RaftKv.Hosting.Setup;
 /// <param name="hostName">This machine's host name.</param>
 internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, string hostName)
 {
-    private readonly List<string> _mistakes = [.. options.Unreadable];
+    private readonly List<string> _errors = [.. options.ParseErrors];
 
     /// <summary>Returns one message for each invalid setting. Each message includes the configuration key.</summary>
-    public IReadOnlyList<string> FindMistakes()
+    public IReadOnlyList<string> FindErrors()
     {
-        _mistakes.AddRange(PathMistakes());
-        if (_mistakes.Count > 0)
-            return _mistakes;
-        KeyValueStoreOptions store = Make(null);
+        _errors.AddRange(PathErrors());
+        if (_errors.Count > 0)
+            return _errors;
+        KeyValueStoreOptions store = CreateOptions(null);
         // Skip the store's validation after a conversion error, because it would report the same problem again in other words.
-        return _mistakes.Count > 0 ? _mistakes : [.. store.FindMistakes().Select(Keyed)];
+        return _errors.Count > 0 ? _errors : [.. store.FindMistakes().Select(WithConfigurationKeys)];
     }
 
     /// <summary>Creates the store's options.</summary>
-    public KeyValueStoreOptions Make(ILoggerFactory? logs)
+    public KeyValueStoreOptions CreateOptions(ILoggerFactory? logs)
     {
         IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers();
         NodeId self = FindSelf(members);
         EndPoint? address = ReadAddress(nameof(options.Address), options.Address);
         string cluster = options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
-        return SettingTable<RaftKvOptions>.PassDown(options, new KeyValueStoreOptions
+        return SettingTable<RaftKvOptions>.CopyTo(options, new KeyValueStoreOptions
         {
-            DataDirectory = options.Storage is null ? Place(options.DataDirectory ?? DefaultDirectory(cluster, self)) : null,
-            LogDirectory = PlaceOrNone(options.LogDirectory),
+            DataDirectory = options.Storage is null ? ResolvePath(options.DataDirectory ?? DefaultDirectory(cluster, self)) : null,
+            LogDirectory = ResolvePathOrNull(options.LogDirectory),
             ClusterId = cluster,
             NodeId = self,
             Members = members,
@@ -46,8 +46,8 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             JoinThrough = ReadAddress(nameof(options.JoinThrough), options.JoinThrough),
             Address = address,
             Certificates = options.Certificates ?? ReadCertificates(logs),
-            Backup = options.Backup is { } backup ? backup with { Folder = PlaceOrUrl(backup.Folder) } : null,
-            Restore = options.Restore is { } restore ? restore with { Folder = PlaceOrUrl(restore.Folder) } : null,
+            Backup = options.Backup is { } backup ? backup with { Folder = ResolvePathOrUrl(backup.Folder) } : null,
+            Restore = options.Restore is { } restore ? restore with { Folder = ResolvePathOrUrl(restore.Folder) } : null,
             LoggerFactory = logs,
         }, nameof(options.DataDirectory), nameof(options.LogDirectory), nameof(options.ClusterId), nameof(options.Certificates),
             nameof(options.Backup), nameof(options.Restore));
@@ -56,27 +56,27 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
     private bool IsJoining => options.JoinsExisting || options.JoinThrough is not null;
 
     // The store's messages use property names. Replace them with configuration keys, which is what the user wrote.
-    private string Keyed(string sentence) => Regex.Replace(
-        sentence, @"(?<![\w:])[A-Z]\w+", word => OptionsReader.Keys.Contains(word.Value, StringComparer.Ordinal) ? Key(word.Value) : word.Value);
+    private string WithConfigurationKeys(string message) => Regex.Replace(
+        message, @"(?<![\w:])[A-Z]\w+", word => OptionsReader.Keys.Contains(word.Value, StringComparer.Ordinal) ? Key(word.Value) : word.Value);
 
     private string Key(string name) => $"{options.Section}:{name}";
 
     // Checks the paths as the user wrote them. With the content root prepended, any text would look like a local path.
-    private IEnumerable<string> PathMistakes() => new[]
+    private IEnumerable<string> PathErrors() => new[]
     {
-        PathText.MistakeUnlessPresent(Key(nameof(options.DataDirectory)), options.Storage is null ? options.DataDirectory : null, contentRoot),
-        PathText.MistakeUnlessPresent(Key(nameof(options.LogDirectory)), options.LogDirectory, contentRoot),
-        PathText.Mistake(Key("Backup:Folder"), BucketUrl.PathOrNull(options.Backup?.Folder)),
-        PathText.MistakeUnlessPresent(Key("Restore:Folder"), BucketUrl.PathOrNull(options.Restore?.Folder), contentRoot),
-        BucketUrl.Mistake(Key("Backup:Folder"), options.Backup?.Folder),
-        BucketUrl.Mistake(Key("Restore:Folder"), options.Restore?.Folder),
+        PathText.FindErrorUnlessExists(Key(nameof(options.DataDirectory)), options.Storage is null ? options.DataDirectory : null, contentRoot),
+        PathText.FindErrorUnlessExists(Key(nameof(options.LogDirectory)), options.LogDirectory, contentRoot),
+        PathText.FindError(Key("Backup:Folder"), BucketUrl.PathOrNull(options.Backup?.Folder)),
+        PathText.FindErrorUnlessExists(Key("Restore:Folder"), BucketUrl.PathOrNull(options.Restore?.Folder), contentRoot),
+        BucketUrl.Validate(Key("Backup:Folder"), options.Backup?.Folder),
+        BucketUrl.Validate(Key("Restore:Folder"), options.Restore?.Folder),
     }.OfType<string>();
 
-    private string Place(string path) => Path.GetFullPath(path, contentRoot);
+    private string ResolvePath(string path) => Path.GetFullPath(path, contentRoot);
 
-    private string? PlaceOrNone(string? path) => string.IsNullOrWhiteSpace(path) ? null : Place(path);
+    private string? ResolvePathOrNull(string? path) => string.IsNullOrWhiteSpace(path) ? null : ResolvePath(path);
 
-    private string? PlaceOrUrl(string? folder) => BucketUrl.Is(folder) ? folder : PlaceOrNone(folder);
+    private string? ResolvePathOrUrl(string? folder) => BucketUrl.IsBucketUrl(folder) ? folder : ResolvePathOrNull(folder);
 
     // The cluster name may contain path separators or other characters that are invalid in a file name.
     private static string DefaultDirectory(string cluster, NodeId self) =>
@@ -88,32 +88,32 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
         {
             return MemberEndPoint.ParseMembers(options.Members ?? "");
         }
-        catch (FormatException wrong)
+        catch (FormatException error)
         {
             // The message begins with the invalid entry in quotes.
-            string reason = Regex.Replace(wrong.Message, "(?<=^').*(?=')", static entry => SecretText.Show(entry.Value), RegexOptions.Singleline);
-            _mistakes.Add($"{Key(nameof(options.Members))} cannot be read: {reason}");
+            string reason = Regex.Replace(error.Message, "(?<=^').*(?=')", static entry => SecretText.Redact(entry.Value), RegexOptions.Singleline);
+            _errors.Add($"{Key(nameof(options.Members))} cannot be read: {reason}");
             return new Dictionary<NodeId, EndPoint>();
         }
     }
 
     private NodeId FindSelf(IReadOnlyDictionary<NodeId, EndPoint> members)
     {
-        if (options.NodeId != 0 || _mistakes.Count > 0)
+        if (options.NodeId != 0 || _errors.Count > 0)
             return new NodeId(options.NodeId);
         if (members.Count == 0)
         {
             if (IsJoining)
-                _mistakes.Add($"{Key(nameof(options.NodeId))} is missing. Set it to an ID that no member of the cluster has ever had.");
+                _errors.Add($"{Key(nameof(options.NodeId))} is missing. Set it to an ID that no member of the cluster has ever had.");
             return new NodeId(1);
         }
-        NodeId[] called =
+        NodeId[] matches =
         [
             .. members.Where(member => member.Value is DnsEndPoint { Host: var host } && IsThisMachine(host)).Select(member => member.Key),
         ];
-        if (called is [var self])
+        if (matches is [var self])
             return self;
-        _mistakes.Add($"{Key(nameof(options.NodeId))} is missing, and the host name {hostName} does not match exactly one member. "
+        _errors.Add($"{Key(nameof(options.NodeId))} is missing, and the host name {hostName} does not match exactly one member. "
             + $"Set it to this replica's ID, one of {string.Join(", ", members.Keys.Order())}.");
         return new NodeId(1);
     }
@@ -121,13 +121,14 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
     private bool IsThisMachine(string host) =>
         host.Equals(hostName, StringComparison.OrdinalIgnoreCase) || host.StartsWith(hostName + ".", StringComparison.OrdinalIgnoreCase);
 
-    private IPEndPoint? FindListen(EndPoint? own, bool isNeeded)
+    private IPEndPoint? FindListen(EndPoint? ownAddress, bool isNeeded)
     {
         if (options.Listen is { } text)
             return ReadLocal(nameof(options.Listen), text);
-        if (!isNeeded || options.OpenTransport is not null || options.Connections is not null || options.ListenSocket is not null || own is null)
+        if (!isNeeded || options.OpenTransport is not null || options.Connections is not null || options.ListenSocket is not null
+            || ownAddress is null)
             return null;
-        return Local(own) ?? new IPEndPoint(IPAddress.Any, ((DnsEndPoint)own).Port);
+        return ToIPEndPoint(ownAddress) ?? new IPEndPoint(IPAddress.Any, ((DnsEndPoint)ownAddress).Port);
     }
 
     private IPEndPoint[] ReadAlsoListen() =>
@@ -138,15 +139,15 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
 
     private IPEndPoint? ReadLocal(string name, string text)
     {
-        if (ReadAddress(name, text) is not { } given)
+        if (ReadAddress(name, text) is not { } address)
             return null;
-        if (Local(given) is { } listen)
+        if (ToIPEndPoint(address) is { } listen)
             return listen;
-        _mistakes.Add($"{Key(name)} is '{SecretText.Show(text)}', but must be an IP address of this machine with a port, such as 0.0.0.0:7001.");
+        _errors.Add($"{Key(name)} is '{SecretText.Redact(text)}', but must be an IP address of this machine with a port, such as 0.0.0.0:7001.");
         return null;
     }
 
-    private static IPEndPoint? Local(EndPoint address) => address switch
+    private static IPEndPoint? ToIPEndPoint(EndPoint address) => address switch
     {
         IPEndPoint ip => ip,
         DnsEndPoint { Host: var host, Port: var port } when host.Equals("localhost", StringComparison.OrdinalIgnoreCase) =>
@@ -160,7 +161,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             return null;
         if (AddressText.Parse(text) is { } address)
             return address;
-        _mistakes.Add($"{Key(name)} is '{SecretText.Show(text)}', but must be {AddressText.Wanted}.");
+        _errors.Add($"{Key(name)} is '{SecretText.Redact(text)}', but must be {AddressText.ExpectedFormat}.");
         return null;
     }
 
@@ -177,22 +178,23 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             return null;
         if (missing.Length > 0)
         {
-            _mistakes.Add($"{string.Join(" and ", missing)} is missing: TLS needs the certificate, its key and the trusted roots.");
+            _errors.Add($"{string.Join(" and ", missing)} is missing: TLS needs the certificate, its key and the trusted roots.");
             return null;
         }
-        if (files.Select(file => SecretFile.Mistake(Key(file.Name), file.Path, contentRoot)).OfType<string>().ToArray() is [_, ..] absent)
+        if (files.Select(file => SecretFile.FindError(Key(file.Name), file.Path, contentRoot)).OfType<string>().ToArray() is [_, ..] absent)
         {
-            _mistakes.AddRange(absent);
+            _errors.AddRange(absent);
             return null;
         }
         try
         {
             return new PemCertificateSource(
-                Place(files[0].Path!), Place(files[1].Path!), Place(files[2].Path!), options.TimeProvider, logs?.CreateLogger<KeyValueStore>());
+                ResolvePath(files[0].Path!), ResolvePath(files[1].Path!), ResolvePath(files[2].Path!), options.TimeProvider,
+                logs?.CreateLogger<KeyValueStore>());
         }
         catch (RaftKvException unreadable)
         {
-            _mistakes.Add($"{Key(files[0].Name)}, {Key(files[1].Name)} and {Key(files[2].Name)} cannot be used: {unreadable.Message}");
+            _errors.Add($"{Key(files[0].Name)}, {Key(files[1].Name)} and {Key(files[2].Name)} cannot be used: {unreadable.Message}");
             return null;
         }
     }

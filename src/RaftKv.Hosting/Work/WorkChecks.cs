@@ -10,12 +10,12 @@ internal static class WorkChecks
     public const string PauseIgnored = "A consumer runs RaftKv 0.3 or earlier, and ignores the pause. Upgrade or stop that replica.";
 
     public static IEnumerable<Finding> Run(JobList list) => list.Jobs
-        .SelectMany(static job => Examine(job).Select(found => Describe(Checks.Job, job.Name, found)))
-        .Concat(Unexamined(Checks.Job, list.HasMore, list.Jobs.Count));
+        .SelectMany(static job => Examine(job).Select(found => Describe(CheckNames.Job, job.Name, found)))
+        .Concat(TruncationWarning(CheckNames.Job, list.HasMore, list.Jobs.Count));
 
     public static IEnumerable<Finding> Run(QueueList list) => list.Queues
-        .SelectMany(static queue => Examine(queue).Select(found => Describe(Checks.Queue, queue.Name, found)))
-        .Concat(Unexamined(Checks.Queue, list.HasMore, list.Queues.Count));
+        .SelectMany(static queue => Examine(queue).Select(found => Describe(CheckNames.Queue, queue.Name, found)))
+        .Concat(TruncationWarning(CheckNames.Queue, list.HasMore, list.Queues.Count));
 
     private static IEnumerable<(string Text, string NextStep)> Examine(JobStatus job)
     {
@@ -28,7 +28,7 @@ internal static class WorkChecks
         }
         else if (job.IsHung)
         {
-            string age = job.Run?.Age is { } time ? Span(time) : "too long";
+            string age = job.Run?.Age is { } time ? Duration(time) : "too long";
             yield return ($"may be hung: it has been running for {age}{(job.Run?.Replica is { } replica ? $" on {replica}" : "")}.",
                 "Run `raftkv jobs cancel NAME` to start the run again. Set the job's `Timeout` to do that automatically.");
         }
@@ -79,7 +79,7 @@ internal static class WorkChecks
         }
         else if (queue.IsUnconsumed)
         {
-            string age = queue.OldestSeconds is { } seconds ? $" The oldest has waited for {Span(TimeSpan.FromSeconds(seconds))}." : "";
+            string age = queue.OldestSeconds is { } seconds ? $" The oldest has waited for {Duration(TimeSpan.FromSeconds(seconds))}." : "";
             yield return ($"has {Count(queue.Ready, "item")} waiting, and no consumer.{age}",
                 "Start a replica that has a handler for the queue, without `SuspendBackgroundWork`.");
         }
@@ -88,12 +88,12 @@ internal static class WorkChecks
     // Names and errors come from the store. A line break in them could imitate another finding, and operators paste the commands into a shell.
     private static Finding Describe(string check, string name, (string Text, string NextStep) found)
     {
-        bool isPlain = name is [not '-', ..] && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or '/' or ':');
-        string step = isPlain ? found.NextStep.Replace("NAME", name, StringComparison.Ordinal) : found.NextStep;
+        bool isShellSafe = name is [not '-', ..] && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or '/' or ':');
+        string step = isShellSafe ? found.NextStep.Replace("NAME", name, StringComparison.Ordinal) : found.NextStep;
         return new Finding(check, IsCritical: false, [], $"The {check} '{name}' {found.Text}".ReplaceLineEndings(" "), step) { Subject = name };
     }
 
-    private static Finding[] Unexamined(string check, bool hasMore, int count) => hasMore
+    private static Finding[] TruncationWarning(string check, bool hasMore, int count) => hasMore
         ? [new(check, IsCritical: false, [], $"Only the first {Count(count, check)} were examined.", "Monitor the others with their health checks.")]
         : [];
 }

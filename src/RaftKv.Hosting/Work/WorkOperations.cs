@@ -49,7 +49,7 @@ internal sealed class WorkOperations(IKeyValueStore store, TimeProvider clock)
         Status => new() { Findings = await ExamineAsync(cancellationToken).ConfigureAwait(false) },
         JobStatus => new() { Jobs = await _jobs.ListAsync(null, cancellationToken).ConfigureAwait(false) },
         QueueStatus when request.Name is not null =>
-            new() { Queues = new([await QueueSummary.ReadAsync(store, NameIn(request), cancellationToken).ConfigureAwait(false)], false) },
+            new() { Queues = new([await QueueSummary.ReadAsync(store, RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
         QueueStatus => new() { Queues = await ListQueuesAsync(QueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
         QueueItems => new() { Items = await ListItemsAsync(request, cancellationToken).ConfigureAwait(false) },
         _ => new() { Change = await ChangeAsync(request, cancellationToken).ConfigureAwait(false) },
@@ -64,8 +64,8 @@ internal sealed class WorkOperations(IKeyValueStore store, TimeProvider clock)
 
     public async Task<QueueList> ListQueuesAsync(int limit, Func<string, bool> isVisible, CancellationToken cancellationToken)
     {
-        RangeOptions first = new() { Serializable = true, KeysOnly = true, Limit = limit };
-        RangeResult found = await store.RangeAsync(KeyRange.Prefix(QueueKeys.NameRoot), first, cancellationToken).ConfigureAwait(false);
+        RangeOptions firstPage = new() { Serializable = true, KeysOnly = true, Limit = limit };
+        RangeResult found = await store.RangeAsync(KeyRange.Prefix(QueueKeys.NameRoot), firstPage, cancellationToken).ConfigureAwait(false);
         IEnumerable<string> names = found.Items.Select(static pair => pair.KeyText[QueueKeys.NameRoot.Length..]);
         List<QueueSummary> queues = [];
         foreach (string[] batch in names.Where(name => name.Length > 0 && isVisible(name)).Chunk(ConcurrentReadsMax))
@@ -85,21 +85,21 @@ internal sealed class WorkOperations(IKeyValueStore store, TimeProvider clock)
         if (request.After is { } after && !ItemId.IsValid(after))
             throw Refusal($"'{after}' is not the ID of an item. Use the value that the previous page returned.");
         QueueItemPage page =
-            await store.Queues.ListItemsAsync(NameIn(request), state, request.After, request.Limit, cancellationToken).ConfigureAwait(false);
+            await store.Queues.ListItemsAsync(RequireName(request), state, request.After, request.Limit, cancellationToken).ConfigureAwait(false);
         return new ItemList([.. page.Items.Select(Describe)], page.Next);
     }
 
     /// <summary>Runs one of <see cref="Changes"/>.</summary>
     public Task<WorkChange> ChangeAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
     {
-        JobPause => ReportAsync(_jobs.PauseAsync(NameIn(request), cancellationToken)),
-        JobResume => ReportAsync(_jobs.ResumeAsync(NameIn(request), cancellationToken)),
-        JobRun => ReportAsync(_jobs.RunNowAsync(NameIn(request), cancellationToken)),
-        JobCancel => ReportAsync(_jobs.CancelRunAsync(NameIn(request), request.FencingToken, cancellationToken)),
-        JobRemove => ReportAsync(_jobs.RemoveAsync(NameIn(request), cancellationToken)),
-        QueuePause or QueueResume or QueueRequeue => ChangeQueueAsync(request.Operation, NameIn(request), cancellationToken),
-        ItemRetry => RetryAsync(NameIn(request), request.Id ?? "", cancellationToken),
-        ItemDelete => DeleteAsync(NameIn(request), request.Id ?? "", cancellationToken),
+        JobPause => ReportAsync(_jobs.PauseAsync(RequireName(request), cancellationToken)),
+        JobResume => ReportAsync(_jobs.ResumeAsync(RequireName(request), cancellationToken)),
+        JobRun => ReportAsync(_jobs.RunNowAsync(RequireName(request), cancellationToken)),
+        JobCancel => ReportAsync(_jobs.CancelRunAsync(RequireName(request), request.FencingToken, cancellationToken)),
+        JobRemove => ReportAsync(_jobs.RemoveAsync(RequireName(request), cancellationToken)),
+        QueuePause or QueueResume or QueueRequeue => ChangeQueueAsync(request.Operation, RequireName(request), cancellationToken),
+        ItemRetry => RetryAsync(RequireName(request), request.Id ?? "", cancellationToken),
+        ItemDelete => DeleteAsync(RequireName(request), request.Id ?? "", cancellationToken),
         _ => throw new RaftKvException($"The member runs an older release, which lacks the operation {request.Operation}.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.FormatNotSpoken,
@@ -116,8 +116,8 @@ internal sealed class WorkOperations(IKeyValueStore store, TimeProvider clock)
         switch (operation)
         {
             case QueuePause:
-                bool isObeyed = await store.Queues.PauseAsync(name, cancellationToken).ConfigureAwait(false);
-                return new WorkChange($"The queue '{name}' is paused. Running handlers continue.", isObeyed ? null : WorkChecks.PauseIgnored);
+                bool isPauseSupported = await store.Queues.PauseAsync(name, cancellationToken).ConfigureAwait(false);
+                return new WorkChange($"The queue '{name}' is paused. Running handlers continue.", isPauseSupported ? null : WorkChecks.PauseIgnored);
             case QueueResume:
                 await store.Queues.ResumeAsync(name, cancellationToken).ConfigureAwait(false);
                 return new WorkChange($"The queue '{name}' is resumed.");
@@ -161,7 +161,7 @@ internal sealed class WorkOperations(IKeyValueStore store, TimeProvider clock)
         item.Id, item.Value[..Utf8Text.CutAt(item.Value.Span, ValueBytesMax)], item.Value.Length, item.Attempts, item.Reason, item.Replica,
         item.Since, item.DueTime, item.IsOverdue);
 
-    private static string NameIn(OperatorRequest request) =>
+    private static string RequireName(OperatorRequest request) =>
         string.IsNullOrEmpty(request.Name) ? throw Refusal("The name of the job or queue is empty.") : request.Name;
 
     private static RaftKvException Refusal(string reason) => new(reason, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidTarget };

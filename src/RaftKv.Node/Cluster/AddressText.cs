@@ -11,7 +11,7 @@ namespace RaftKv;
 /// </remarks>
 internal static class AddressText
 {
-    public const string Wanted = "an address with a port, such as 127.0.0.1:7001 or db1.example:7001";
+    public const string ExpectedFormat = "an address with a port, such as 127.0.0.1:7001 or db1.example:7001";
 
     /// <summary>Returns null unless the text is <c>host:port</c>.</summary>
     public static EndPoint? Parse(string text)

@@ -48,7 +48,7 @@ public static class MemberEndPoint
         foreach (string member in text.Split(Separators, StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
             string[] parts = member.Split('=', 2, StringSplitOptions.TrimEntries);
-            if (parts is not [var number, var place] || AddressText.Parse(place) is not { } address
+            if (parts is not [var number, var addressText] || AddressText.Parse(addressText) is not { } address
                 || !long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long id) || id < 1)
             {
                 throw new FormatException($"'{member}' is not a valid member. Give its ID and its address, such as 1=127.0.0.1:7001.");

@@ -110,7 +110,7 @@ public sealed class MembershipChange
     internal bool NeedsCaughtUp { get; private init; }
 
     /// <summary>The kind's wire value for a leader that supports the quorum and catch-up checks.</summary>
-    internal byte JudgedKind => (byte)((NeedsCaughtUp ? PromoteIfCaughtUpKind : (byte)_kind) | (IsForced ? ForcedFlag : 0));
+    internal byte CheckedWireKind => (byte)((NeedsCaughtUp ? PromoteIfCaughtUpKind : (byte)_kind) | (IsForced ? ForcedFlag : 0));
 
     internal bool IsActivation => _kind == ActivationKind;
 
@@ -129,15 +129,15 @@ public sealed class MembershipChange
             return Read((byte)(kind - ForcedFlag), node, address, replaced)?.Force();
         if (kind == PromoteIfCaughtUpKind)
             return node.Value >= 1 && replaced == NodeId.None && address is null ? PromoteIfCaughtUp(node) : null;
-        MemberChangeKind asked = (MemberChangeKind)kind;
-        if (asked == ActivationKind)
+        MemberChangeKind changeKind = (MemberChangeKind)kind;
+        if (changeKind == ActivationKind)
             return node == NodeId.None && replaced == NodeId.None && address is null ? ActivateFormat() : null;
-        if (asked == LookupKind)
+        if (changeKind == LookupKind)
         {
-            bool isQuestion = node == NodeId.None && replaced == NodeId.None && address is not null && MemberAddress.IsValid(address);
-            return isQuestion ? new MembershipChange(asked, node, address) : null;
+            bool isValidLookup = node == NodeId.None && replaced == NodeId.None && address is not null && MemberAddress.IsValid(address);
+            return isValidLookup ? new MembershipChange(changeKind, node, address) : null;
         }
-        bool fits = asked switch
+        bool isValid = changeKind switch
         {
             MemberChangeKind.AddLearner or MemberChangeKind.Join => true,
             MemberChangeKind.AddWitness or MemberChangeKind.Readdress => address is not null,
@@ -145,9 +145,9 @@ public sealed class MembershipChange
             _ => false,
         };
         bool replaces = replaced != NodeId.None;
-        if (!fits || node.Value < 1 || replaced.Value < 0 || (replaces && (asked != MemberChangeKind.Join || address is null)))
+        if (!isValid || node.Value < 1 || replaced.Value < 0 || (replaces && (changeKind != MemberChangeKind.Join || address is null)))
             return null;
-        return address is null || MemberAddress.IsValid(address) ? new MembershipChange(asked, node, address, replaced) : null;
+        return address is null || MemberAddress.IsValid(address) ? new MembershipChange(changeKind, node, address, replaced) : null;
     }
 
     /// <summary>Whether the change only adds the given node.</summary>
@@ -161,13 +161,13 @@ public sealed class MembershipChange
             return "ActivateFormat";
         if (IsHandOver)
             return $"HandOver {_node}";
-        string place = (_address is null ? "" : $" at {_address}") + (IsForced ? " by force" : "");
-        return _replaced == NodeId.None ? $"{_kind} {_node}{place}" : $"{_kind} {_node}{place} replacing {_replaced}";
+        string suffix = (_address is null ? "" : $" at {_address}") + (IsForced ? " by force" : "");
+        return _replaced == NodeId.None ? $"{_kind} {_node}{suffix}" : $"{_kind} {_node}{suffix} replacing {_replaced}";
     }
 
     /// <param name="current">The configuration.</param>
     /// <param name="newest">The newest log format that this build supports.</param>
-    internal bool IsReached(Configuration current, LogFormat newest)
+    internal bool IsInEffect(Configuration current, LogFormat newest)
     {
         if (IsAdmission)
             return current.IsMember(_node);
@@ -188,7 +188,7 @@ public sealed class MembershipChange
     }
 
     /// <summary>Returns why the change is invalid for the current configuration, or null if it is valid.</summary>
-    internal string? Contradiction(Configuration current)
+    internal string? FindConflict(Configuration current)
     {
         if (IsAdmission)
             return null;

@@ -18,39 +18,40 @@ internal static class BootstrapRule
     /// still complete.
     /// </summary>
     /// <param name="nodes">All known nodes, including this one, without duplicates.</param>
-    public static Configuration? Best(IReadOnlyList<PeerReport> nodes) => nodes
-        .Select(static node => node.Founding).OfType<Configuration>()
-        .Where(founding => 2 * nodes.Count(node => node.VotesIn(founding)) > founding.Voters.Length)
-        .MinBy(static founding => founding.Identity);
+    public static Configuration? BestProposal(IReadOnlyList<PeerReport> nodes) => nodes
+        .Select(static node => node.Proposal).OfType<Configuration>()
+        .Where(proposal => 2 * nodes.Count(node => node.IsVoterIn(proposal)) > proposal.Voters.Length)
+        .MinBy(static proposal => proposal.Identity);
 
     /// <summary>Returns the node that proposes the initial members. All releases choose the same node, which need not be an initial member.</summary>
-    public static PeerReport Proposer(IReadOnlyList<PeerReport> nodes) => nodes.Where(static node => node.MayFound).MinBy(static node => node.Node)!;
+    public static PeerReport Proposer(IReadOnlyList<PeerReport> nodes) =>
+        nodes.Where(static node => node.MayBootstrap).MinBy(static node => node.Node)!;
 
     /// <summary>
     /// Returns the initial members: one from each zone in turn, with low ordinals first. The result is shorter than requested if there are too few
     /// candidates.
     /// </summary>
-    public static PeerReport[] Founders(IReadOnlyList<PeerReport> nodes, int voters) =>
+    public static PeerReport[] ChooseInitialMembers(IReadOnlyList<PeerReport> nodes, int voters) =>
     [
-        .. nodes.Where(static node => node.MayFound).OrderBy(Preference)
+        .. nodes.Where(static node => node.MayBootstrap).OrderBy(Preference)
             .GroupBy(static node => node.Zone).SelectMany(static zone => zone.Index())
             .OrderBy(static ranked => (ranked.Index, Preference(ranked.Item))).Take(voters)
             .Select(static ranked => ranked.Item).OrderBy(static node => node.Node),
     ];
 
     /// <summary>Creates the configuration for the first entry of a new cluster's log.</summary>
-    public static Configuration Propose(PeerReport[] founders, bool activatesFormats, long identity)
+    public static Configuration Propose(PeerReport[] initialMembers, bool activatesFormats, long identity)
     {
         // Every build that supports discovery also supports identities, so no downgrade needs an older library format.
-        LogFormat newest = founders.Select(static founder => founder.Formats.Max).Aggregate(LogFormat.Lower);
-        LogFormat format = activatesFormats ? newest : newest with { Machine = founders.Max(static founder => founder.Formats.Min.Machine) };
+        LogFormat newest = initialMembers.Select(static member => member.Formats.Max).Aggregate(LogFormat.Lower);
+        LogFormat format = activatesFormats ? newest : newest with { Machine = initialMembers.Max(static member => member.Formats.Min.Machine) };
         return new Configuration(
-            [.. founders.Select(static founder => founder.Node)],
-            incarnations: [.. founders.Select(static founder => new MemberIncarnation(founder.Node, founder.Disk))],
+            [.. initialMembers.Select(static member => member.Node)],
+            incarnations: [.. initialMembers.Select(static member => new MemberIncarnation(member.Node, member.Incarnation))],
             addresses:
             [
-                .. founders.Where(static founder => founder.Address.Length > 0)
-                    .Select(static founder => new MemberAddress(founder.Node, founder.Address)),
+                .. initialMembers.Where(static member => member.Address.Length > 0)
+                    .Select(static member => new MemberAddress(member.Node, member.Address)),
             ],
             format: format)
         { Identity = identity };

@@ -8,15 +8,15 @@ namespace RaftKv.Node.Discovery;
 /// the data directory proves nothing. Discovery leads to the addresses that it returns, and to the nodes that the replicas there report as themselves
 /// or as their leader.
 /// </remarks>
-internal sealed class DeploymentView(long run, IPeerPort port, Contacts contacts)
+internal sealed class DeploymentView(long run, IPeerFinderHost port, PeerContacts contacts)
 {
     // How long a discovery result or a referral stays valid.
     private const int FreshTicks = 100;
 
     // A name server that has not responded by then is considered down.
-    private const int PatienceTicks = 10;
+    private const int LookupTimeoutTicks = 10;
 
-    private long _lookedUpAt = Contact.Never;
+    private long _lookedUpAt = PeerContact.Never;
     private bool _isLookingUp;
     private bool _hasFailed;
 
@@ -32,37 +32,37 @@ internal sealed class DeploymentView(long run, IPeerPort port, Contacts contacts
         port.LookUp();
     }
 
-    /// <inheritdoc cref="PeerFinder.Found"/>
-    public void Found(IReadOnlyList<string> addresses, string failure, long now)
+    /// <inheritdoc cref="PeerFinder.OnLookupCompleted"/>
+    public void OnLookupCompleted(IReadOnlyList<string> addresses, string failure, long now)
     {
         Failure = failure.Length > 0 ? failure : addresses.Count == 0 ? "discovery returns no address" : "";
         (_isLookingUp, _hasFailed) = (false, Failure.Length > 0);
-        foreach (Contact contact in _hasFailed ? [] : contacts.All)
-            contact.ShownAt = Contact.Never;
+        foreach (PeerContact contact in _hasFailed ? [] : contacts.All)
+            contact.DiscoveredAt = PeerContact.Never;
         foreach (string address in addresses)
-            contacts.Know(address, now)?.ShownAt = now;
+            contacts.RecordSeen(address, now)?.DiscoveredAt = now;
     }
 
     /// <summary>Whether discovery fails, hangs, or returns only unresponsive addresses.</summary>
-    public bool IsDown(long now) => _hasFailed || (_isLookingUp && now - _lookedUpAt >= PatienceTicks)
-        || (Shown(now).Any() && Shown(now).All(static contact => contact.Failures > 0));
+    public bool IsDown(long now) => _hasFailed || (_isLookingUp && now - _lookedUpAt >= LookupTimeoutTicks)
+        || (ListedContacts(now).Any() && ListedContacts(now).All(static contact => contact.Failures > 0));
 
     /// <summary>Whether discovery works but does not return this process.</summary>
-    public bool IsUnlisted(long now) => !_hasFailed && Shown(now).Any()
-        && Shown(now).All(contact => contact.Answer is { } answer ? answer.Run != run : contact.Failures > 0);
+    public bool IsUnlisted(long now) => !_hasFailed && ListedContacts(now).Any()
+        && ListedContacts(now).All(contact => contact.Response is { } response ? response.RunId != run : contact.Failures > 0);
 
     /// <summary>Records a node's address as reported by a replica that discovery leads to.</summary>
-    public void Refer(NodeId node, string address, long now) => contacts.Name(address, now)?.Referral = (node, now);
+    public void RecordReferral(NodeId node, string address, long now) => contacts.RecordMention(address, now)?.Referral = (node, now);
 
     /// <summary>Whether discovery leads to the given node at an address. If the node is null, any node at that address matches.</summary>
-    public bool LeadsTo(NodeId? node, string address, long now) => contacts.Find(address) is { } contact
-        && (IsShown(contact, now) || (now - contact.Referral.At < FreshTicks && contact.Referral.Node == (node ?? contact.Referral.Node)));
+    public bool Discovers(NodeId? node, string address, long now) => contacts.Find(address) is { } contact
+        && (IsListed(contact, now) || (now - contact.Referral.At < FreshTicks && contact.Referral.Node == (node ?? contact.Referral.Node)));
 
     /// <summary>Whether discovery leads to the sender of a probe, at any of its addresses.</summary>
-    public bool LeadsTo(PeerReport sender, long now) => LeadsTo(sender.Node, sender.Address, now)
-        || contacts.All.Any(contact => contact.IsDiscovered && contact.Answer?.Run == sender.Run);
+    public bool Discovers(PeerReport sender, long now) => Discovers(sender.Node, sender.Address, now)
+        || contacts.All.Any(contact => contact.IsDiscovered && contact.Response?.RunId == sender.RunId);
 
-    private static bool IsShown(Contact contact, long now) => now - contact.ShownAt < FreshTicks;
+    private static bool IsListed(PeerContact contact, long now) => now - contact.DiscoveredAt < FreshTicks;
 
-    private IEnumerable<Contact> Shown(long now) => contacts.All.Where(contact => IsShown(contact, now));
+    private IEnumerable<PeerContact> ListedContacts(long now) => contacts.All.Where(contact => IsListed(contact, now));
 }

@@ -9,35 +9,36 @@ namespace RaftKv.Node.Discovery;
 /// An open connection takes precedence over both, so that a copy of a member's directory cannot replace the member. An address that was in the data
 /// directory at startup is used only once it is verified, because the directory may be a copy from another deployment.
 /// </remarks>
-internal sealed class PeerConnections(NodeId self, IPeerPort port)
+internal sealed class PeerConnections(NodeId self, IPeerFinderHost port)
 {
     // How long an address at which a node was seen stays valid.
     private const int SeenTicks = 50;
 
     // How long a removed member stays connected. A leader that removes itself needs the acknowledgements, and a removed member should learn of its
     // removal.
-    private const int LeftTicks = 20;
+    private const int RemovedMemberTicks = 20;
 
     // Bounds the connections that a sender with many node IDs can cause.
-    private const int GuestsMax = 16;
+    private const int TemporaryPeersMax = 16;
 
     private readonly SortedList<NodeId, (string Address, long At)> _seen = [];
 
     // Temporary peers, which the configuration does not require, each with the tick at which it expires.
-    private readonly SortedList<NodeId, long> _guests = [];
+    private readonly SortedList<NodeId, long> _temporaryPeers = [];
     private readonly SortedList<NodeId, string> _unverified =
-        new(port.Status.Configuration.Addresses.ToArray().Where(one => one.Node != self).ToDictionary(one => one.Node, one => one.Address));
+        new(port.Status.Configuration.Addresses.ToArray().Where(entry => entry.Node != self).ToDictionary(
+            entry => entry.Node, entry => entry.Address));
 
     // Reused by each update, which usually finds no change.
-    private readonly SortedList<NodeId, string> _next = [];
+    private readonly SortedList<NodeId, string> _nextPeers = [];
 
-    private SortedList<NodeId, string> _present = [];
-    private (Configuration? Members, bool TalksToAll) _listedBy;
-    private NodeId[] _listed = [];
+    private SortedList<NodeId, string> _peers = [];
+    private (Configuration? Members, bool TalksToAll) _requiredPeersSource;
+    private NodeId[] _requiredPeers = [];
 
     /// <summary>The peers that are not contacted, because their recorded addresses are not verified and no others are known.</summary>
-    public IEnumerable<KeyValuePair<NodeId, string>> Withheld =>
-        _unverified.Count == 0 ? [] : _unverified.Where(peer => _listed.Contains(peer.Key) && !_present.ContainsKey(peer.Key));
+    public IEnumerable<KeyValuePair<NodeId, string>> SkippedPeers =>
+        _unverified.Count == 0 ? [] : _unverified.Where(peer => _requiredPeers.Contains(peer.Key) && !_peers.ContainsKey(peer.Key));
 
     /// <summary>The recorded addresses that date from before the start and are not verified.</summary>
     public IReadOnlyCollection<KeyValuePair<NodeId, string>> Unverified => _unverified;
@@ -46,95 +47,98 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
     public bool IsUnverified(NodeId member) => _unverified.ContainsKey(member);
 
     /// <summary>Whether a peer is dialed at an address.</summary>
-    public bool HasPeerAt(string address) => _present.Any(peer => peer.Value == address && peer.Key != self);
+    public bool HasPeerAt(string address) => _peers.Any(peer => peer.Value == address && peer.Key != self);
 
     /// <summary>Verifies the recorded addresses that meet a condition.</summary>
     public void Verify(Func<NodeId, string, bool> isVerified)
     {
-        for (int at = _unverified.Count - 1; at >= 0; at--)
+        for (int index = _unverified.Count - 1; index >= 0; index--)
         {
-            if (isVerified(_unverified.GetKeyAtIndex(at), _unverified.GetValueAtIndex(at)))
-                _unverified.RemoveAt(at);
+            if (isVerified(_unverified.GetKeyAtIndex(index), _unverified.GetValueAtIndex(index)))
+                _unverified.RemoveAt(index);
         }
     }
 
     /// <summary>Returns the address at which a peer is dialed, or null if the node is not a peer.</summary>
-    public string? AddressOf(NodeId peer) => _present.GetValueOrDefault(peer);
+    public string? AddressOf(NodeId peer) => _peers.GetValueOrDefault(peer);
 
     /// <summary>Whether a connection to an address is open.</summary>
-    public bool IsConnectedAt(string address) => _present.Any(peer => peer.Value == address && port.IsConnected(peer.Key));
+    public bool IsConnectedAt(string address) => _peers.Any(peer => peer.Value == address && port.IsConnected(peer.Key));
 
     /// <summary>A probe has reached a node of this deployment at an address.</summary>
-    public void See(NodeId node, string address, long now)
+    public void RecordSeen(NodeId node, string address, long now)
     {
-        if (node != self && address.Length > 0 && (_seen.Count < Contacts.CountMax || _seen.ContainsKey(node)))
+        if (node != self && address.Length > 0 && (_seen.Count < PeerContacts.CountMax || _seen.ContainsKey(node)))
             _seen[node] = (address, now);
     }
 
     /// <summary>Temporarily accepts a node that is not a peer. It may be the leader or a candidate of a newer configuration.</summary>
-    public void Invite(NodeId node, string address, long now)
+    public void AddTemporaryPeer(NodeId node, string address, long now)
     {
         if (!_seen.ContainsKey(node))
-            See(node, address, now);
-        if (node != self && (_guests.Count < GuestsMax || _guests.ContainsKey(node)))
-            _guests[node] = now + SeenTicks;
+            RecordSeen(node, address, now);
+        if (node != self && (_temporaryPeers.Count < TemporaryPeersMax || _temporaryPeers.ContainsKey(node)))
+            _temporaryPeers[node] = now + SeenTicks;
     }
 
     /// <summary>Updates the transport's peers if they have changed.</summary>
-    public void Update(RaftStatus status, string own, long now)
+    public void Update(RaftStatus status, string ownAddress, long now)
     {
         Configuration members = status.Configuration;
-        List(members, talksToAll: members.IsVoter(self) || status.Role == Role.Leader, now);
-        if (status.Leader != NodeId.None && status.Leader != self && !_listed.Contains(status.Leader))
-            _guests[status.Leader] = now + SeenTicks;
+        UpdateRequiredPeers(members, connectsToAll: members.IsVoter(self) || status.Role == Role.Leader, now);
+        if (status.Leader != NodeId.None && status.Leader != self && !_requiredPeers.Contains(status.Leader))
+            _temporaryPeers[status.Leader] = now + SeenTicks;
         Verify((node, address) => members.AddressOf(node) != address || _seen.GetValueOrDefault(node).Address == address);
-        Drop(_guests, until => until <= now);
-        Drop(_seen, seen => now - seen.At >= SeenTicks);
+        RemoveExpired(_temporaryPeers, until => until <= now);
+        RemoveExpired(_seen, seen => now - seen.At >= SeenTicks);
 
-        _next.Clear();
-        foreach (NodeId peer in _guests.Count == 0 ? _listed : [.. _listed, .. _guests.Keys])
+        _nextPeers.Clear();
+        foreach (NodeId peer in _temporaryPeers.Count == 0 ? _requiredPeers : [.. _requiredPeers, .. _temporaryPeers.Keys])
         {
-            string? present = AddressOf(peer);
-            string? address = present is not null && port.IsConnected(peer) ? present
+            string? current = AddressOf(peer);
+            string? address = current is not null && port.IsConnected(peer) ? current
                 : _seen.TryGetValue(peer, out (string Address, long At) seen) ? seen.Address
-                : _unverified.ContainsKey(peer) ? present
-                : members.AddressOf(peer) ?? present;
+                : _unverified.ContainsKey(peer) ? current
+                : members.AddressOf(peer) ?? current;
             if (address is not null)
-                _next[peer] = address;
+                _nextPeers[peer] = address;
         }
 
-        if (own.Length > 0)
-            _next.Add(self, own);
+        if (ownAddress.Length > 0)
+            _nextPeers.Add(self, ownAddress);
         if (!HasChanged())
             return;
-        _present = new(_next);
-        port.Connect(_present);
+        _peers = new(_nextPeers);
+        port.Connect(_peers);
     }
 
-    private void List(Configuration members, bool talksToAll, long now)
+    private void UpdateRequiredPeers(Configuration members, bool connectsToAll, long now)
     {
-        if (ReferenceEquals(members, _listedBy.Members) && talksToAll == _listedBy.TalksToAll)
+        if (ReferenceEquals(members, _requiredPeersSource.Members) && connectsToAll == _requiredPeersSource.TalksToAll)
             return;
-        NodeId[] listed = [.. members.Members().Where(member => member != self && (talksToAll || members.IsVoter(member)))];
-        foreach (NodeId left in _listed.Except(listed).Where(port.IsConnected))
-            _guests[left] = now + LeftTicks;
-        (_listed, _listedBy) = (listed, (members, talksToAll));
+        NodeId[] requiredPeers = [.. members.Members().Where(member => member != self && (connectsToAll || members.IsVoter(member)))];
+        foreach (NodeId removed in _requiredPeers.Except(requiredPeers).Where(port.IsConnected))
+            _temporaryPeers[removed] = now + RemovedMemberTicks;
+        (_requiredPeers, _requiredPeersSource) = (requiredPeers, (members, connectsToAll));
     }
 
     private bool HasChanged()
     {
-        bool hasChanged = _next.Count != _present.Count;
-        for (int at = 0; at < _next.Count && !hasChanged; at++)
-            hasChanged = _next.GetKeyAtIndex(at) != _present.GetKeyAtIndex(at) || _next.GetValueAtIndex(at) != _present.GetValueAtIndex(at);
+        bool hasChanged = _nextPeers.Count != _peers.Count;
+        for (int index = 0; index < _nextPeers.Count && !hasChanged; index++)
+        {
+            hasChanged = _nextPeers.GetKeyAtIndex(index) != _peers.GetKeyAtIndex(index)
+                || _nextPeers.GetValueAtIndex(index) != _peers.GetValueAtIndex(index);
+        }
         return hasChanged;
     }
 
-    private static void Drop<T>(SortedList<NodeId, T> entries, Func<T, bool> isOver)
+    private static void RemoveExpired<T>(SortedList<NodeId, T> entries, Func<T, bool> isExpired)
     {
-        for (int at = entries.Count - 1; at >= 0; at--)
+        for (int index = entries.Count - 1; index >= 0; index--)
         {
-            if (isOver(entries.GetValueAtIndex(at)))
-                entries.RemoveAt(at);
+            if (isExpired(entries.GetValueAtIndex(index)))
+                entries.RemoveAt(index);
         }
     }
 }

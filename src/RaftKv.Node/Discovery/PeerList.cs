@@ -20,7 +20,7 @@ internal sealed class PeerList(IReadOnlyList<EndPoint> entries) : IPeerSource
             bool isAddress = address is not null && MemberEndPoint.IsValid(address) && address switch
             {
                 // Without brackets the end of an IPv6 address would be taken for the port.
-                IPEndPoint ip => ip.Port > 0 && !IsAny(ip.Address) && (entry[0] == '[' || entry.Count(static c => c == ':') == 1),
+                IPEndPoint ip => ip.Port > 0 && !IsWildcard(ip.Address) && (entry[0] == '[' || entry.Count(static c => c == ':') == 1),
                 DnsEndPoint name => name.Port > 0,
                 _ => false,
             };
@@ -32,16 +32,16 @@ internal sealed class PeerList(IReadOnlyList<EndPoint> entries) : IPeerSource
         return entries.Count == 0 ? null : new PeerList(entries);
     }
 
-    public static bool IsAny(IPAddress address) => address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any);
+    public static bool IsWildcard(IPAddress address) => address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any);
 
     /// <summary>
     /// Returns the candidate listen addresses for a node that has none configured. The node uses the first free one, so replicas on one machine need
     /// no individual settings.
     /// </summary>
-    /// <param name="any">The wildcard address.</param>
-    public IEnumerable<IPEndPoint> PlacesToListen(IPAddress any) => (IsLoopback
+    /// <param name="wildcard">The wildcard address.</param>
+    public IEnumerable<IPEndPoint> ListenCandidates(IPAddress wildcard) => (IsLoopback
         ? entries.Select(static entry => Loopback(entry)!)
-        : entries.Select(entry => new IPEndPoint(any, entry is IPEndPoint ip ? ip.Port : ((DnsEndPoint)entry).Port))).Distinct();
+        : entries.Select(entry => new IPEndPoint(wildcard, entry is IPEndPoint ip ? ip.Port : ((DnsEndPoint)entry).Port))).Distinct();
 
     public Task<IReadOnlyList<EndPoint>> FindAsync(CancellationToken cancellationToken) => Task.FromResult(entries);
 

@@ -9,10 +9,10 @@ internal sealed record PeerReport
     public required NodeId Node { get; init; }
 
     /// <summary>The node's incarnation.</summary>
-    public required long Disk { get; init; }
+    public required long Incarnation { get; init; }
 
     /// <summary>A random number for each process. It distinguishes a node's own response from that of a copy of its directory.</summary>
-    public required long Run { get; init; }
+    public required long RunId { get; init; }
 
     public required LogFormatRange Formats { get; init; }
 
@@ -33,25 +33,25 @@ internal sealed record PeerReport
     public string LeaderAddress { get; init; } = "";
 
     /// <summary>The leader that the node asks to add it, if any. Ignored if the node is already a member.</summary>
-    public NodeId Joins { get; init; }
+    public NodeId JoinTarget { get; init; }
 
     /// <summary>Whether the node may be an initial member.</summary>
-    public bool MayFound { get; init; }
+    public bool MayBootstrap { get; init; }
 
     /// <summary>Why no node that knows this one may bootstrap a cluster now. Empty if there is no objection.</summary>
     public string Objection { get; init; } = "";
 
     /// <summary>The bootstrap proposal that the node is durably bound to, as the first entry of the future log. Null if there is none.</summary>
-    public Configuration? Founding { get; init; }
+    public Configuration? Proposal { get; init; }
 
     /// <summary>
-    /// For an empty node: whether <see cref="Founding"/> is not its own binding, but a proposal that an initial member has already bootstrapped with.
+    /// For an empty node: whether <see cref="Proposal"/> is not its own binding, but a proposal that an initial member has already bootstrapped with.
     /// That member may be gone.
     /// </summary>
-    public bool HasSeenBegun { get; init; }
+    public bool IsProposalStarted { get; init; }
 
     /// <summary>For an empty node: the addresses that it knows first-hand.</summary>
-    public IReadOnlyList<string> Known { get; init; } = [];
+    public IReadOnlyList<string> KnownAddresses { get; init; } = [];
 
     /// <inheritdoc cref="ProbeRoute"/>
     public ProbeRoute? Route { get; init; }
@@ -63,5 +63,5 @@ internal sealed record PeerReport
     public int? Ordinal { get; init; }
 
     /// <summary>Whether a configuration has this node, with this incarnation, as a voter.</summary>
-    public bool VotesIn(Configuration configuration) => configuration.IsVoter(Node) && configuration.IncarnationOf(Node) == Disk;
+    public bool IsVoterIn(Configuration configuration) => configuration.IsVoter(Node) && configuration.IncarnationOf(Node) == Incarnation;
 }

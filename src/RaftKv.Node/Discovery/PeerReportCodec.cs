@@ -7,12 +7,12 @@ namespace RaftKv.Node.Discovery;
 /// <summary>Encodes a <see cref="PeerReport"/> for the wire and for the file <c>binding</c>; see docs/internals/wire.md.</summary>
 internal static class PeerReportCodec
 {
-    /// <summary>Large enough for <see cref="Contacts.CountMax"/> addresses of the maximum length.</summary>
+    /// <summary>Large enough for <see cref="PeerContacts.CountMax"/> addresses of the maximum length.</summary>
     public const int BytesMax = 512 * 1024;
 
     private const byte HasCluster = 1;
-    private const byte MayFound = 2;
-    private const byte HasSeenBegun = 4;
+    private const byte MayBootstrap = 2;
+    private const byte IsProposalStarted = 4;
     private const byte IsDiscovered = 1;
     private const byte IsUnlisted = 2;
 
@@ -22,8 +22,8 @@ internal static class PeerReportCodec
         using BinaryWriter writer = new(bytes, Encoding.UTF8);
         ReadOnlySpan<long> numbers =
         [
-            report.Node.Value, report.Disk, report.Run, report.Cluster, report.Last.Term.Value, report.Last.Index.Value, report.Leader.Value,
-            report.Joins.Value,
+            report.Node.Value, report.Incarnation, report.RunId, report.Cluster, report.Last.Term.Value, report.Last.Index.Value, report.Leader.Value,
+            report.JoinTarget.Value,
         ];
         foreach (long number in numbers)
             writer.Write(number);
@@ -33,13 +33,15 @@ internal static class PeerReportCodec
             writer.Write((ushort)format.Machine);
         }
 
-        writer.Write((byte)((report.HasCluster ? HasCluster : 0) | (report.MayFound ? MayFound : 0) | (report.HasSeenBegun ? HasSeenBegun : 0)));
-        Write(writer, report.Founding is null ? [] : ConfigurationCodec.Encode(report.Founding));
+        writer.Write((byte)((report.HasCluster ? HasCluster : 0) | (report.MayBootstrap ? MayBootstrap : 0) | (report.IsProposalStarted
+            ? IsProposalStarted
+            : 0)));
+        Write(writer, report.Proposal is null ? [] : ConfigurationCodec.Encode(report.Proposal));
         Write(writer, Encoding.UTF8.GetBytes(report.Address));
         Write(writer, Encoding.UTF8.GetBytes(report.LeaderAddress));
         Write(writer, Encoding.UTF8.GetBytes(report.Objection));
-        writer.Write((ushort)report.Known.Count);
-        foreach (string address in report.Known)
+        writer.Write((ushort)report.KnownAddresses.Count);
+        foreach (string address in report.KnownAddresses)
             Write(writer, Encoding.UTF8.GetBytes(address));
         if (report.Route is { } route)
         {
@@ -72,9 +74,9 @@ internal static class PeerReportCodec
         long[] numbers = [.. Enumerable.Range(0, 8).Select(_ => reader.ReadInt64())];
         LogFormatRange formats = new(new(reader.ReadUInt16(), reader.ReadUInt16()), new(reader.ReadUInt16(), reader.ReadUInt16()));
         byte flags = reader.ReadByte();
-        Configuration? founding = null;
+        Configuration? proposal = null;
         if (numbers[4..].Any(static number => number < 0)
-            || (ReadBytes(reader) is { Length: > 0 } encoded && !ConfigurationCodec.TryDecode(encoded, out founding)))
+            || (ReadBytes(reader) is { Length: > 0 } encoded && !ConfigurationCodec.TryDecode(encoded, out proposal)))
         {
             return null;
         }
@@ -82,21 +84,21 @@ internal static class PeerReportCodec
         return new PeerReport
         {
             Node = new NodeId(numbers[0]),
-            Disk = numbers[1],
-            Run = numbers[2],
+            Incarnation = numbers[1],
+            RunId = numbers[2],
             Cluster = numbers[3],
             Last = new LogPosition(new Term(numbers[4]), new LogIndex(numbers[5])),
             Leader = new NodeId(numbers[6]),
-            Joins = new NodeId(numbers[7]),
+            JoinTarget = new NodeId(numbers[7]),
             Formats = formats,
             HasCluster = (flags & HasCluster) != 0,
-            MayFound = (flags & MayFound) != 0,
-            HasSeenBegun = (flags & HasSeenBegun) != 0,
-            Founding = founding,
+            MayBootstrap = (flags & MayBootstrap) != 0,
+            IsProposalStarted = (flags & IsProposalStarted) != 0,
+            Proposal = proposal,
             Address = ReadText(reader),
             LeaderAddress = ReadText(reader),
             Objection = ReadText(reader),
-            Known = [.. Enumerable.Range(0, reader.ReadUInt16()).Select(_ => ReadText(reader))],
+            KnownAddresses = [.. Enumerable.Range(0, reader.ReadUInt16()).Select(_ => ReadText(reader))],
             Route = HasMore(reader) ? ReadRoute(reader) : null,
             Zone = HasMore(reader) && ReadText(reader) is { Length: > 0 } zone ? zone : null,
             Ordinal = HasMore(reader) && reader.ReadInt32() is >= 0 and var ordinal ? ordinal : null,
@@ -117,7 +119,7 @@ internal static class PeerReportCodec
     }
 
     private static bool IsValid(PeerReport report) =>
-        report.Node.Value > 0 && report.Formats.IsValid && report.Founding is not { Identity: 0 } && report.Known.All(IsAddress)
+        report.Node.Value > 0 && report.Formats.IsValid && report.Proposal is not { Identity: 0 } && report.KnownAddresses.All(IsAddress)
         && (report.Address.Length == 0 || IsAddress(report.Address)) && (report.LeaderAddress.Length == 0 || IsAddress(report.LeaderAddress))
         && (report.Route is not { Dialed.Length: > 0 } route || IsAddress(route.Dialed));
 

@@ -5,10 +5,10 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Discovery;
 
 /// <summary>Describes what a node is waiting for. The text is available immediately, and is logged if the wait persists.</summary>
-internal sealed class WaitReasons(IPeerPort port)
+internal sealed class WaitReasons(IPeerFinderHost port)
 {
     // A normal bootstrap, join or election has finished within this many ticks.
-    private const int QuietTicks = 30;
+    private const int LogDelayTicks = 30;
 
     // Ticks before the same message is logged again.
     private const int RepeatTicks = 600;
@@ -21,17 +21,17 @@ internal sealed class WaitReasons(IPeerPort port)
     private long _loggedAt;
 
     /// <summary>What the node is waiting for, or empty if it is not waiting.</summary>
-    public string Waiting { get; private set; } = "";
+    public string Current { get; private set; } = "";
 
     /// <summary>The message for a node that objects to any bootstrap.</summary>
-    public static string Objection(PeerReport own) => $"It cannot bootstrap a cluster: {own.Objection}.";
+    public static string Objection(PeerReport self) => $"It cannot bootstrap a cluster: {self.Objection}.";
 
     /// <summary>The message for a replica that responds, but not at the address that it advertises.</summary>
     public static string Unreachable(PeerReport other) => $"Member {other.Node} advertises {other.Address} but is unreachable there. If this "
         + "persists, set Address on that replica to an address that the other replicas can reach.";
 
     /// <summary>The message for recorded addresses that are not used.</summary>
-    public static string Withheld(IReadOnlyCollection<KeyValuePair<NodeId, string>> peers) =>
+    public static string SkippedPeers(IReadOnlyCollection<KeyValuePair<NodeId, string>> peers) =>
         $"It does not contact {PeerText.List(peers, static peer => PeerText.Member(peer.Key, peer.Value))}, because its own discovery (Peers) "
         + "does not lead there. Either they are down or have moved, or this data directory is a copy from another deployment, which stays separate.";
 
@@ -51,32 +51,32 @@ internal sealed class WaitReasons(IPeerPort port)
                 : $"It waits to be reached by the leader, {PeerText.Member(leader.Node, leader.Address)}. {AddressAdvice(nodes[0])}";
         }
 
-        string lost = "There is no quorum. It waits for "
+        string message = "There is no quorum. It waits for "
             + $"{PeerText.List(missing, member => PeerText.Member(member, members.AddressOf(member)))}. {QuorumLoss.StartMissing}";
         if (now - (_lostAt ??= now) < LastingLossTicks)
-            return lost;
+            return message;
         PeerReport newest = nodes.OrderByDescending(static node => node.Last)
             .ThenByDescending(node => members.IsVoter(node.Node)).ThenBy(static node => node.Node).First();
-        return $"{lost} Only if their data is lost permanently: {PeerText.Member(newest.Node, newest.Address)} has the newest log "
+        return $"{message} Only if their data is lost permanently: {PeerText.Member(newest.Node, newest.Address)} has the newest log "
             + $"({newest.Last}), so {QuorumLoss.Recovery("that member")} All replicas then need the new ClusterId.";
     }
 
     /// <summary>The advice for a node that the leader has not reached yet.</summary>
-    public static string AddressAdvice(PeerReport own) => $"If the leader cannot reach this replica at {own.Address}, set Address.";
+    public static string AddressAdvice(PeerReport self) => $"If the leader cannot reach this replica at {self.Address}, set Address.";
 
-    /// <param name="waiting">What the node is waiting for, or empty.</param>
+    /// <param name="reason">What the node is waiting for, or empty.</param>
     /// <param name="now">The current tick.</param>
-    public void Wait(string waiting, long now)
+    public void Update(string reason, long now)
     {
-        if (waiting.Length == 0)
+        if (reason.Length == 0)
             _lostAt = null;
-        if (Waiting.Length == 0)
+        if (Current.Length == 0)
             (_logged, _loggedAt) = ("", now);
-        Waiting = waiting;
-        if (waiting.Length == 0 || now - _loggedAt < (waiting == _logged ? RepeatTicks : QuietTicks))
+        Current = reason;
+        if (reason.Length == 0 || now - _loggedAt < (reason == _logged ? RepeatTicks : LogDelayTicks))
             return;
-        (_logged, _loggedAt) = (waiting, now);
-        port.Tell(DiscoveryEvent.Waits, waiting);
+        (_logged, _loggedAt) = (reason, now);
+        port.Log(DiscoveryEvent.Waits, reason);
     }
 
     private static bool IsMajority(ReadOnlySpan<NodeId> voters, NodeId[] missing) =>

@@ -28,13 +28,13 @@ public sealed class CommandApplier(
     private readonly List<Command> _commands = [];
     private readonly List<long> _ownRequests = [];
     private readonly List<ReadOnlyMemory<byte>> _results = [];
-    private ResultList _answers = [];
+    private ProposalResultList _proposalResults = [];
     private long _session = session;
     private LogIndex _applied = applied;
     private LogFormat _format = LogFormat.First;
 
     // The batch index of the command that the state machine is applying, as it last reported, or -1.
-    private int _begun = -1;
+    private int _currentCommand = -1;
 
     /// <summary>Applies entries in order and returns the results of this node's own proposals among them.</summary>
     /// <param name="pages">One or more consecutive, non-empty pages of entries.</param>
@@ -42,27 +42,27 @@ public sealed class CommandApplier(
     public AppliedInput Apply(IReadOnlyList<ReadOnlyMemory<Entry>> pages)
     {
         ArgumentNullException.ThrowIfNull(pages);
-        _answers = SharedPool<ResultList>.Take();
+        _proposalResults = SharedPool<ProposalResultList>.Rent();
         return ApplyAfter(LogIndex.Zero, pages);
     }
 
     /// <summary>Continues with the pages of the last call, after the machine has rejected a batch without changing anything.</summary>
     internal AppliedInput Resume(IReadOnlyList<ReadOnlyMemory<Entry>> pages) => ApplyAfter(_applied, pages);
 
-    private AppliedInput ApplyAfter(LogIndex taken, IReadOnlyList<ReadOnlyMemory<Entry>> pages)
+    private AppliedInput ApplyAfter(LogIndex lastApplied, IReadOnlyList<ReadOnlyMemory<Entry>> pages)
     {
         foreach (ReadOnlyMemory<Entry> page in pages)
         {
             foreach (Entry entry in page.Span)
             {
-                if (entry.Index <= taken)
+                if (entry.Index <= lastApplied)
                     continue;
                 Add(entry);
                 _applied = entry.Index;
             }
         }
         ApplyCommands();
-        return new AppliedInput(pages[^1].Span[^1].Position, _answers);
+        return new AppliedInput(pages[^1].Span[^1].Position, _proposalResults);
     }
 
     /// <summary>Resets the applier for a new core. The entries after <see cref="RaftRestore.Applied"/> come next.</summary>
@@ -88,7 +88,7 @@ public sealed class CommandApplier(
         _results.Clear();
     }
 
-    void ICommandResults.Begin(int index) => _begun = index;
+    void ICommandResults.Begin(int index) => _currentCommand = index;
 
     bool ICommandResults.IsAwaited(int index) => _ownRequests[index] != 0;
 
@@ -103,13 +103,13 @@ public sealed class CommandApplier(
         if (entry.Kind != EntryKind.Command || entry.Payload.IsEmpty)
             return;
         if (!(spoken ?? LogFormatRange.First).Covers(_format))
-            throw StopReasons.FormatNotSpoken(self, _format, spoken ?? LogFormatRange.First);
-        if (CommandEnvelope.TryOpenAttestation(entry.Payload, out ReadOnlyMemory<byte> from))
+            throw StopReasons.FormatNotSupported(self, _format, spoken ?? LogFormatRange.First);
+        if (CommandEnvelope.TryReadAttestation(entry.Payload, out ReadOnlyMemory<byte> from))
         {
             Attest(entry.Position, from);
             return;
         }
-        if (!CommandEnvelope.TryOpen(entry.Payload.Span, out NodeId origin, out long run, out long requestId))
+        if (!CommandEnvelope.TryReadHeader(entry.Payload.Span, out NodeId origin, out long originSession, out long requestId))
         {
             throw new RaftKvException($"Entry {entry.Position} has a command version that this build does not support.", WriteOutcome.NotApplied)
             {
@@ -117,7 +117,7 @@ public sealed class CommandApplier(
             };
         }
         _commands.Add(new Command(entry.Position, entry.Payload[CommandEnvelope.HeaderBytes..], _format.Machine));
-        _ownRequests.Add(origin == self && run == _session ? requestId : 0);
+        _ownRequests.Add(origin == self && originSession == _session ? requestId : 0);
         _results.Add(default);
     }
 
@@ -136,38 +136,38 @@ public sealed class CommandApplier(
     {
         if (_commands.Count == 0)
             return;
-        _begun = -1;
+        _currentCommand = -1;
         try
         {
             machine.Apply(System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_commands), this);
         }
         catch (Exception e)
         {
-            throw new RaftKvException($"The state machine failed to apply {Named()}: {e.Message}", WriteOutcome.NotApplied, null, e)
+            throw new RaftKvException($"The state machine failed to apply {DescribeBatch()}: {e.Message}", WriteOutcome.NotApplied, null, e)
             {
                 Error = RaftKvError.Faulted,
             };
         }
-        CollectAnswers();
+        CollectResults();
         DiscardBatch();
     }
 
     // A failed batch is not retried command by command to find the culprit, because only the state machine knows how much it has applied.
-    private string Named()
+    private string DescribeBatch()
     {
         if (_commands.Count == 1)
             return $"entry {_commands[0].Position}";
-        if (_begun < 0 || _begun >= _commands.Count)
+        if (_currentCommand < 0 || _currentCommand >= _commands.Count)
             return $"the entries {_commands[0].Position} to {_commands[^1].Position}";
-        return $"entry {_commands[_begun].Position}, command {_begun + 1} of {_commands.Count} in its batch";
+        return $"entry {_commands[_currentCommand].Position}, command {_currentCommand + 1} of {_commands.Count} in its batch";
     }
 
-    private void CollectAnswers()
+    private void CollectResults()
     {
         for (int i = 0; i < _commands.Count; i++)
         {
             if (_ownRequests[i] != 0)
-                _answers.Add(new ProposalAnswer(_ownRequests[i], new CommandResult(_commands[i].Position, _results[i])));
+                _proposalResults.Add(new ProposalAnswer(_ownRequests[i], new CommandResult(_commands[i].Position, _results[i])));
         }
     }
 }

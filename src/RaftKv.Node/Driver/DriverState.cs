@@ -17,5 +17,5 @@ internal sealed class DriverState(RaftStatus start)
     public LogIndex Applied { get; set; } = start.Applied;
 
     /// <summary>Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>).</summary>
-    public bool IsResting { get; set; }
+    public bool IsQuiesced { get; set; }
 }

@@ -8,33 +8,33 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal sealed class InFlightReadys(RaftCore core)
 {
-    private readonly Queue<Taken> _inUse = new();
+    private readonly Queue<TrackedReady> _inUse = new();
     private long _persisted;
 
     /// <summary>The number of the last Ready taken.</summary>
     public long Last { get; private set; }
 
     /// <summary>Every Ready up to this number has been returned to the core.</summary>
-    public long Done => _inUse.TryPeek(out Taken first) ? first.Number - 1 : Last;
+    public long ReturnedThrough => _inUse.TryPeek(out TrackedReady first) ? first.Number - 1 : Last;
 
     public void Add(Ready ready, bool isForLog)
     {
         Last = ready.Number;
-        _inUse.Enqueue(new Taken(ready, ready.Number, isForLog));
+        _inUse.Enqueue(new TrackedReady(ready, ready.Number, isForLog));
     }
 
     /// <summary>Records that the log has finished with all Readys up to a number.</summary>
     public void Persisted(long number) => _persisted = Math.Max(_persisted, number);
 
     /// <summary>Returns the Readys that are no longer in use to the core.</summary>
-    public void HandBack()
+    public void ReturnCompleted()
     {
-        while (_inUse.TryPeek(out Taken first) && (!first.IsForLog || first.Number <= _persisted))
+        while (_inUse.TryPeek(out TrackedReady first) && (!first.IsForLog || first.Number <= _persisted))
         {
             _inUse.Dequeue();
             core.Return(first.Ready);
         }
     }
 
-    private readonly record struct Taken(Ready Ready, long Number, bool IsForLog);
+    private readonly record struct TrackedReady(Ready Ready, long Number, bool IsForLog);
 }

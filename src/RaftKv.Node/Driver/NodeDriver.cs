@@ -49,8 +49,8 @@ public sealed class NodeDriver
         _readys = transport.KeepsMessages ? null : new InFlightReadys(core);
         _dispatch = new ReadyDispatch(_context, _parts, _readys, _stopping);
         options.MembersChanged?.Invoke(start.Configuration);
-        if (!_stopping.StopsUnder(start.Configuration) && !_repairs.Begin(start.Configuration))
-            CampaignAtOnceWhenAlone(start);
+        if (!_stopping.StopIfUnsupported(start.Configuration) && !_repairs.Begin(start.Configuration))
+            CampaignIfSoleVoter(start);
     }
 
     /// <summary>Why the driver stopped, or null while it runs. A stopped driver rejects requests and ignores all other inputs.</summary>
@@ -75,10 +75,10 @@ public sealed class NodeDriver
     /// Whether the log repair or state rebuild has finished. This driver then does nothing more, and a new driver with a new session continues from
     /// the repaired log and state.
     /// </summary>
-    public bool IsMended => _repairs.IsOver && StopReason is null;
+    public bool IsMended => _repairs.IsFinished && StopReason is null;
 
     /// <summary>Why the member is not ready, or null if it is. A ready member has caught up and has its intended role.</summary>
-    public string? NotReadyReason => _readiness.Obstacle();
+    public string? NotReadyReason => _readiness.GetNotReadyReason();
 
     /// <summary>The cluster's health as reported by the leader, or null without a leader's report.</summary>
     public ClusterHealth? Health => StopReason is null && _parts.Repair is null ? _parts.Autopilot.Health : null;
@@ -86,8 +86,8 @@ public sealed class NodeDriver
     /// <inheritdoc cref="StopCoordinator.IsHandedOver"/>
     internal bool IsHandedOver => StopReason is not null || _stopping.IsHandedOver;
 
-    /// <inheritdoc cref="Readiness.Impasse"/>
-    internal string? Impasse => _readiness.Impasse;
+    /// <inheritdoc cref="Readiness.StallReason"/>
+    internal string? StallReason => _readiness.StallReason;
 
     /// <summary>The last entry the machine has applied.</summary>
     public LogIndex Applied => _state.Applied;
@@ -124,7 +124,7 @@ public sealed class NodeDriver
     /// be delivered before any other input.
     /// </summary>
     public bool IsAtRest =>
-        _state.IsResting && StopReason is null && !_stopping.IsAsked && _unreachable.Count == 0 && !_parts.Transfer.IsUnderWay
+        _state.IsQuiesced && StopReason is null && !_stopping.IsRequested && _unreachable.Count == 0 && !_parts.Transfer.IsInstalling
         && !_stopping.IsDraining && !IsRebuilding && _parts.Requests.Count + _parts.Membership.Count == 0;
 
     /// <inheritdoc cref="RaftCore.UnwrittenBytes"/>
@@ -159,7 +159,7 @@ public sealed class NodeDriver
             _repairs.Handle(input, repair);
         else if (_parts.Attestation.IsDistrusted && input is RequestInput or StateOpenedInput)
             _stopping.Refuse(input, StopReasons.Rebuilding());
-        else if ((_stopping.IsAsked || _parts.Shutdown.RefusesRequests) && input is RequestInput)
+        else if ((_stopping.IsRequested || _parts.Shutdown.RefusesRequests) && input is RequestInput)
             _stopping.Refuse(input, StopReasons.Stopping());
         else
             HandleWhileRunning(input);
@@ -170,24 +170,24 @@ public sealed class NodeDriver
     {
         if (StopReason is null)
             _stopping.AdvanceShutdown();
-        if (StopReason is not null || _parts.Transfer.IsUnderWay || _parts.Repair is not null)
+        if (StopReason is not null || _parts.Transfer.IsInstalling || _parts.Repair is not null)
             return;
-        _readys?.HandBack();
+        _readys?.ReturnCompleted();
         do
         {
-            _parts.Requests.Ask();
-            while (StopReason is null && !_parts.Transfer.IsUnderWay && _core.HasReady)
+            _parts.Requests.Submit();
+            while (StopReason is null && !_parts.Transfer.IsInstalling && _core.HasReady)
                 _dispatch.Dispatch(_core.TakeReady());
-            if (_parts.Transfer.IsUnderWay)
+            if (_parts.Transfer.IsInstalling)
                 return;
-            _parts.Requests.Proposals.EndCommitted(_core);
-            _parts.Requests.CatchUp.Work();
-            _parts.Membership.Follow();
-            _parts.Requests.MustAskAgain |= _parts.Membership.Work(_core) && _core.HasReady;
-            if (_stopping.IsAsked && StopReason is null)
-                _stopping.GoOn();
+            _parts.Requests.Proposals.CompleteCommitted(_core);
+            _parts.Requests.CatchUp.Advance();
+            _parts.Membership.ReportCommitted();
+            _parts.Requests.MustResubmit |= _parts.Membership.AdvanceRequests(_core) && _core.HasReady;
+            if (_stopping.IsRequested && StopReason is null)
+                _stopping.AdvanceStop();
         }
-        while (_parts.Requests.MustAskAgain && StopReason is null);
+        while (_parts.Requests.MustResubmit && StopReason is null);
         if (_readys is not null && StopReason is null && !_core.HasReady)
             _parts.Requests.Proposals.CollectEnvelopes(_core, _readys, Applied);
         // A removed member stops only here, after its last messages to the others have been dispatched.
@@ -209,26 +209,26 @@ public sealed class NodeDriver
         switch (input)
         {
             // Safe to drop during an installation: the report is repeated after the core resumes.
-            case PeerGoneInput when _parts.Transfer.IsUnderWay:
+            case PeerGoneInput when _parts.Transfer.IsInstalling:
                 break;
             case MessagesInput arrived:
                 for (int i = 0; i < arrived.Messages.Count; i++)
                     Receive(arrived.Messages[i]);
                 break;
-            case MembershipInput wish:
-                _parts.Membership.Add(wish, _state.Tick, _core);
+            case MembershipInput change:
+                _parts.Membership.Add(change, _state.Tick, _core);
                 break;
             case RequestInput request:
                 _parts.Requests.Add(request);
                 break;
-            case MembersHeardInput heard:
-                HandleMembers(heard);
+            case MembersHeardInput received:
+                HandleMembers(received);
                 break;
-            case ReportHeardInput heard when ShutdownNotice.Decode(heard.Report.Span) is { } notice:
-                _parts.Shutdown.Heard(heard.From, notice);
+            case ReportHeardInput received when ShutdownNotice.Decode(received.Report.Span) is { } notice:
+                _parts.Shutdown.OnNotice(received.From, notice);
                 break;
-            case ReportHeardInput heard:
-                _parts.Autopilot.Heard(heard.From, heard.Report.Span);
+            case ReportHeardInput received:
+                _parts.Autopilot.OnReport(received.From, received.Report.Span);
                 break;
             case PersistedInput persisted:
                 _core.Persisted(persisted.ReadyNumber);
@@ -242,20 +242,20 @@ public sealed class NodeDriver
                 break;
             case PeerUnreachableInput peer:
                 _unreachable.Add(peer.Peer);
-                _parts.Membership.Founding.Unreachable(peer.Peer);
+                _parts.Membership.BootstrapGate.MarkUnreachable(peer.Peer);
                 break;
             case PeerGoneInput gone:
                 _core.ReportGone(gone.Peer);
                 break;
             case BootstrapInput bootstrap:
-                if (_core.Bootstrap(bootstrap.Founding))
-                    CampaignAtOnceWhenAlone(_core.Status);
+                if (_core.Bootstrap(bootstrap.InitialConfiguration))
+                    CampaignIfSoleVoter(_core.Status);
                 break;
             case StopInput:
-                _stopping.Ask();
+                _stopping.RequestStop();
                 break;
-            case RepairHeardInput { Notice: var notice } heard:
-                HandleRepair(heard.From, notice);
+            case RepairHeardInput { Notice: var notice } received:
+                HandleRepair(received.From, notice);
                 break;
             case AttestedInput or AttestationHeardInput:
                 _repairs.HandleAttestation(input);
@@ -266,7 +266,7 @@ public sealed class NodeDriver
             case InstallEndedInput:
                 HandleInstalled();
                 break;
-            case StateFetchedInput fetched when _stopping.StopsUnder(fetched.Description.Configuration):
+            case StateFetchedInput fetched when _stopping.StopIfUnsupported(fetched.Description.Configuration):
                 break;
             default:
                 _parts.Transfer.Handle(input);
@@ -276,31 +276,31 @@ public sealed class NodeDriver
 
     private void Receive(Message message)
     {
-        if (_parts.Transfer.IsUnderWay)
+        if (_parts.Transfer.IsInstalling)
         {
             _parts.Transfer.ReceiveWhileInstalling(message);
             return;
         }
-        _parts.Membership.HeardFrom(message.From);
-        _parts.Requests.CatchUp.Heard(message);
+        _parts.Membership.OnMessageFrom(message.From);
+        _parts.Requests.CatchUp.OnMessage(message);
         _core.Receive(message);
         if (_context.Transport.HasPeerWithoutLeaseReads)
             _core.EndLease();
     }
 
-    private void HandleMembers(MembersHeardInput heard)
+    private void HandleMembers(MembersHeardInput received)
     {
-        if (_parts.Membership.Heard(heard.From, heard.Notice))
+        if (_parts.Membership.OnNotice(received.From, received.Notice))
             Stop(StopReasons.Removed(_context.Options.Self));
-        else if (_parts.Membership.FindsNotAdmitted(heard.Notice))
-            _context.Observer.NotAdmitted(heard.Notice.Configuration);
+        else if (_parts.Membership.ShouldReportNotAdmitted(received.Notice))
+            _context.Observer.NotAdmitted(received.Notice.Configuration);
     }
 
     private void HandleTick()
     {
         _state.Tick++;
         _parts.Shutdown.Tick();
-        if (_parts.Transfer.IsUnderWay)
+        if (_parts.Transfer.IsInstalling)
         {
             _parts.Requests.Expire();
             return;
@@ -309,7 +309,7 @@ public sealed class NodeDriver
             _core.ReportUnreachable(peer);
         _unreachable.Clear();
         _parts.Membership.Formats.Tick(_core, _context.Transport);
-        _parts.Membership.Founding.Tick();
+        _parts.Membership.BootstrapGate.Tick();
         _core.Tick();
         _parts.Startup.Tick();
         _readiness.Tick();
@@ -336,23 +336,23 @@ public sealed class NodeDriver
     private void HandleInstalled()
     {
         _parts.Transfer.End();
-        _parts.Attestation.Replaced();
-        _parts.Requests.Superseded();
+        _parts.Attestation.OnStateReplaced();
+        _parts.Requests.OnSnapshotInstalled();
     }
 
     // Repair requests are dropped while a snapshot replaces the log; the sender retries. A leader also marks the sender unreachable, so that a
     // quiesced group wakes and the sender sees that there is a leader.
     private void HandleRepair(NodeId from, RepairNotice notice)
     {
-        _parts.Membership.HeardFrom(from);
-        if (notice is RepairAsk ask && !_parts.Transfer.IsUnderWay)
-            _context.Log.Serve(from, ask);
+        _parts.Membership.OnMessageFrom(from);
+        if (notice is RepairAsk request && !_parts.Transfer.IsInstalling)
+            _context.Log.Serve(from, request);
         if (Role == Role.Leader)
             _unreachable.Add(from);
     }
 
     // A sole voter campaigns immediately. The election timeout only gives a current leader time to make contact, and there can be no such leader.
-    private void CampaignAtOnceWhenAlone(RaftStatus start)
+    private void CampaignIfSoleVoter(RaftStatus start)
     {
         if (start.Configuration.Voters is not [var voter] || start.Configuration.IsJoint || voter != start.Self)
             return;

@@ -50,7 +50,7 @@ public sealed class NodeDriverOptions
     public Func<string>? Outages { get; init; }
 
     /// <summary>Returns the members that have reported in a handshake, since the last call, that they have the group's data.</summary>
-    internal Func<IReadOnlyCollection<NodeId>>? TakeHolders { get; init; }
+    internal Func<IReadOnlyCollection<NodeId>>? TakeMembersWithData { get; init; }
 
     /// <summary>
     /// Returns whether a member's address accepts connections, but the member has not yet reported whether it has the group's data.
@@ -129,7 +129,7 @@ public sealed class NodeDriverOptions
     public long ReleaseEntriesMin { get; init; } = ReleaseEntriesMinDefault;
 
     /// <summary>Whether the disk is short of space. The log is then released as soon as that is safe.</summary>
-    internal Func<bool>? IsShortOfRoom { get; init; }
+    internal Func<bool>? IsShortOfSpace { get; init; }
 
     /// <summary>The last entry that an erasure needs released. Entries up to it are not kept for lagging members.</summary>
     internal Func<LogIndex>? ErasedThrough { get; init; }
@@ -150,5 +150,5 @@ public sealed class NodeDriverOptions
     internal Func<bool>? IsApplyHalted { get; init; }
 
     /// <summary>Appends the known outages to the error of a request that found no leader.</summary>
-    internal string WithOutages(string sentence) => Outages?.Invoke() is { Length: > 0 } outages ? $"{sentence} {outages}" : sentence;
+    internal string WithOutages(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
 }

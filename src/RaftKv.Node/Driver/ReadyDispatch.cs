@@ -8,11 +8,11 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal sealed class ReadyDispatch(DriverContext context, DriverParts parts, InFlightReadys? readys, StopCoordinator stopping)
 {
-    private readonly EventFollower _events = new(context, parts, stopping);
+    private readonly RaftEventDispatcher _events = new(context, parts, stopping);
 
     public void Dispatch(Ready ready)
     {
-        if (StopsUnder(ready))
+        if (StopIfUnsupported(ready))
             return;
         // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
         foreach (Message message in ready.SendNow.Span)
@@ -28,31 +28,31 @@ internal sealed class ReadyDispatch(DriverContext context, DriverParts parts, In
         }
         foreach (LogRange range in ready.ReadLog.Span)
             context.Log.Read(range);
-        foreach (ProposalResult answer in ready.Proposals.Span)
-            parts.Requests.Proposals.Answered(answer, context.Core);
-        foreach (ReadResult answer in ready.Reads.Span)
+        foreach (ProposalResult result in ready.Proposals.Span)
+            parts.Requests.Proposals.OnResponse(result, context.Core);
+        foreach (ReadResult result in ready.Reads.Span)
         {
-            parts.Requests.Reads.Answered(answer, context.State.Applied);
-            parts.Requests.CatchUp.Answered(answer);
+            parts.Requests.Reads.OnReadResult(result, context.State.Applied);
+            parts.Requests.CatchUp.OnReadResult(result);
         }
-        foreach (RaftEvent happening in ready.Events.Span)
-            _events.Follow(happening);
+        foreach (RaftEvent raftEvent in ready.Events.Span)
+            _events.Dispatch(raftEvent);
         foreach (SnapshotOrder order in ready.Snapshots.Span)
-            parts.Transfer.Order(order);
+            parts.Transfer.HandleOrder(order);
         readys?.Add(ready, isForLog);
     }
 
     // Checked before anything is written, so that this build never acknowledges an entry in a format that it does not support.
-    private bool StopsUnder(Ready ready)
+    private bool StopIfUnsupported(Ready ready)
     {
-        foreach (RaftEvent happening in ready.Events.Span)
+        foreach (RaftEvent raftEvent in ready.Events.Span)
         {
-            if (happening is ConfigurationChanged changed && stopping.StopsUnder(changed.Configuration))
+            if (raftEvent is ConfigurationChanged changed && stopping.StopIfUnsupported(changed.Configuration))
                 return true;
         }
         foreach (SnapshotOrder order in ready.Snapshots.Span)
         {
-            if (stopping.StopsUnder(order.Configuration))
+            if (stopping.StopIfUnsupported(order.Configuration))
                 return true;
         }
         return false;

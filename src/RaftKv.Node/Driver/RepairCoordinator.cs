@@ -14,14 +14,14 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
     private bool _hasLoggedDamage;
 
     /// <summary>Whether the log is being repaired.</summary>
-    public bool IsRepairing => parts.Repair is LogRepair { IsOver: false };
+    public bool IsRepairing => parts.Repair is LogRepair { IsFinished: false };
 
     /// <summary>Whether the state is untrusted and must be rebuilt. A damaged log is repaired first.</summary>
     public bool IsRebuilding =>
-        parts.Repair is StateRebuild { IsOver: false } || _attestation.IsDistrusted || (context.Options.IsDistrusted && IsRepairing);
+        parts.Repair is StateRebuild { IsFinished: false } || _attestation.IsDistrusted || (context.Options.IsDistrusted && IsRepairing);
 
     /// <summary>Whether the repair or rebuild has finished.</summary>
-    public bool IsOver => parts.Repair is { IsOver: true };
+    public bool IsFinished => parts.Repair is { IsFinished: true };
 
     /// <summary>Starts a repair or rebuild if the member needs one at startup. Returns whether it does.</summary>
     public bool Begin(Configuration start)
@@ -50,20 +50,20 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
             case TickInput:
                 repair.Tick();
                 break;
-            case RepairHeardInput heard:
-                repair.Heard(heard.From, heard.Notice);
+            case RepairHeardInput received:
+                repair.OnNotice(received.From, received.Notice);
                 break;
-            case MembersHeardInput heard:
-                repair.Heard(heard.From, heard.Notice);
+            case MembersHeardInput received:
+                repair.OnNotice(received.From, received.Notice);
                 break;
             case StopInput:
                 stopping.Stop(StopReasons.Stopped());
                 break;
-            case StateFetchedInput fetched when stopping.StopsUnder(fetched.Description.Configuration):
+            case StateFetchedInput fetched when stopping.StopIfUnsupported(fetched.Description.Configuration):
                 break;
             default:
                 if (!repair.Handle(input))
-                    stopping.Refuse(input, repair.Meanwhile);
+                    stopping.Refuse(input, repair.RequestError);
                 break;
         }
         if (repair.Refusal is { } refusal)
@@ -73,12 +73,12 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
     /// <summary>Handles a local or remote digest. The member stops serving requests if its state has diverged.</summary>
     public void HandleAttestation(NodeInput input)
     {
-        bool wasSound = !_attestation.IsDistrusted;
-        if (input is AttestedInput own)
-            _attestation.Take(own);
-        else if (input is AttestationHeardInput heard)
-            _attestation.Heard(heard.From, heard.Notice);
-        if (wasSound && _attestation.IsDistrusted)
+        bool wasTrusted = !_attestation.IsDistrusted;
+        if (input is AttestedInput local)
+            _attestation.OnLocalDigest(local);
+        else if (input is AttestationHeardInput received)
+            _attestation.OnNotice(received.From, received.Notice);
+        if (wasTrusted && _attestation.IsDistrusted)
             StopServing();
     }
 
@@ -124,7 +124,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
                 : StopReasons.DamagedAgain(self, _attestation.Damage!, rebuilds));
             return;
         }
-        stopping.EndRequests(StopReasons.Rebuilding());
+        stopping.FailRequests(StopReasons.Rebuilding());
         StateRebuild rebuild = Rebuild();
         parts.Repair = rebuild;
         rebuild.Begin();

@@ -9,7 +9,7 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     private readonly OpenRequests _requests = parts.Requests;
     private readonly DriverState _state = context.State;
     private readonly Queue<DrainedInput> _closing = new();
-    private long? _atTick;
+    private long? _deadlineTick;
     private long? _drainingSince;
     private long _graceEndsAt;
 
@@ -17,7 +17,7 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     public RaftKvException? Reason { get; private set; }
 
     /// <summary>Whether a stop was requested.</summary>
-    public bool IsAsked => _atTick is not null;
+    public bool IsRequested => _deadlineTick is not null;
 
     /// <summary>Whether the application has begun to shut down.</summary>
     public bool IsDraining => _drainingSince is not null;
@@ -27,8 +27,8 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     /// more.
     /// </summary>
     public bool IsHandedOver => _drainingSince is { } since && (_state.Tick >= _graceEndsAt || parts.Repair is not null
-        || (!parts.Autopilot.HoldsQuorum
-            && (parts.Autopilot.IsSettled || _requests.CatchUp.IsCutOff || _state.Tick - since >= context.Options.StopTicks)));
+        || (!parts.Autopilot.IsNeededForQuorum
+            && (parts.Autopilot.IsHandOverDone || _requests.CatchUp.IsCutOff || _state.Tick - since >= context.Options.StopTicks)));
 
     /// <inheritdoc cref="DrainInput"/>
     public void Drain(long graceTicks)
@@ -38,7 +38,7 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
         (_drainingSince, _graceEndsAt) = (_state.Tick, _state.Tick + graceTicks);
         parts.Shutdown.Drain(graceTicks);
         if (parts.Repair is null)
-            parts.Autopilot.Draining();
+            parts.Autopilot.OnDraining();
     }
 
     /// <inheritdoc cref="DrainedInput"/>
@@ -58,10 +58,10 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     }
 
     /// <summary>Requests a stop once nothing is in flight, or after a timeout.</summary>
-    public void Ask()
+    public void RequestStop()
     {
-        _atTick ??= _state.Tick + context.Options.StopTicks;
-        parts.Autopilot.Stopping();
+        _deadlineTick ??= _state.Tick + context.Options.StopTicks;
+        parts.Autopilot.OnStopping();
         parts.Shutdown.Stop();
     }
 
@@ -71,22 +71,22 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
         if (Reason is not null)
             return;
         Reason = reason;
-        EndRequests(reason);
+        FailRequests(reason);
         parts.Repair?.Stop();
         context.Observer.Stopped(reason);
     }
 
     /// <summary>Stops the member and returns true if this build does not support a configuration's format.</summary>
-    public bool StopsUnder(Configuration configuration)
+    public bool StopIfUnsupported(Configuration configuration)
     {
-        if (parts.Membership.Formats.Refusal(configuration) is not { } refusal)
+        if (parts.Membership.Formats.CheckSupported(configuration) is not { } refusal)
             return false;
         Stop(refusal);
         return true;
     }
 
     /// <summary>Fails all pending requests and abandons any snapshot fetch.</summary>
-    public void EndRequests(RaftKvException reason)
+    public void FailRequests(RaftKvException reason)
     {
         _requests.Stop(reason);
         parts.Membership.Stop(reason);
@@ -98,28 +98,28 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     /// order, for other members that shut down to drain, for its sent requests to complete, for a learner to replace it as a voter (with automatic
     /// membership), and for the others to have a leader.
     /// </summary>
-    public void GoOn()
+    public void AdvanceStop()
     {
-        RaftKvException refusal = new(StopReasons.Stopping().Message, WriteOutcome.NotApplied, LeaderElsewhere)
+        RaftKvException refusal = new(StopReasons.Stopping().Message, WriteOutcome.NotApplied, LeaderHint)
         {
             Error = RaftKvError.Stopped,
         };
         _requests.Proposals.RefuseUnsent(refusal);
-        _requests.Reads.RefuseUnasked(refusal);
+        _requests.Reads.RefuseUnsent(refusal);
         AdvanceShutdown();
         if (parts.Shutdown.MustStay)
         {
-            _atTick = _state.Tick + context.Options.StopTicks;
+            _deadlineTick = _state.Tick + context.Options.StopTicks;
             return;
         }
         bool isReleased = parts.Autopilot.IsReleased || _requests.CatchUp.IsCutOff || !parts.Membership.Configuration.IsMember(context.Options.Self);
-        bool holdsQuorum = parts.Autopilot.HoldsQuorum && !parts.Shutdown.IncludesAll;
-        bool isReady = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !holdsQuorum
-            && (parts.Shutdown.IsOver || (isReleased && _requests.HandOver.IsDone(context.Core)));
-        if (isReady || (_state.Tick >= _atTick && (!holdsQuorum || _state.Tick >= _graceEndsAt)))
+        bool isNeededForQuorum = parts.Autopilot.IsNeededForQuorum && !parts.Shutdown.AreAllStopping;
+        bool isReady = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !isNeededForQuorum
+            && (parts.Shutdown.IsComplete || (isReleased && _requests.HandOver.IsDone(context.Core)));
+        if (isReady || (_state.Tick >= _deadlineTick && (!isNeededForQuorum || _state.Tick >= _graceEndsAt)))
             Stop(StopReasons.Stopped());
         else
-            _requests.MustAskAgain |= context.Core.HasReady;
+            _requests.MustResubmit |= context.Core.HasReady;
     }
 
     /// <summary>Rejects an input that has a waiting caller.</summary>
@@ -128,7 +128,7 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
         (input as StateOpenedInput)?.Refuse();
         if (input is RequestInput request)
         {
-            request.Fail(new RaftKvException(reason.Message, WriteOutcome.NotApplied, LeaderElsewhere, reason.InnerException)
+            request.Fail(new RaftKvException(reason.Message, WriteOutcome.NotApplied, LeaderHint, reason.InnerException)
             {
                 Error = reason.Error,
             });
@@ -136,7 +136,7 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     }
 
     // The leader hint for rejected requests: the current leader, or the transfer target if this member leads.
-    private NodeId? LeaderElsewhere
+    private NodeId? LeaderHint
     {
         get
         {

@@ -25,14 +25,14 @@ internal static class StopReasons
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     /// <summary>This build can neither read nor write the group's log format.</summary>
-    public static RaftKvException FormatNotSpoken(NodeId node, LogFormat format, LogFormatRange spoken)
+    public static RaftKvException FormatNotSupported(NodeId node, LogFormat format, LogFormatRange supported)
     {
-        string remedy = format.IsAtLeast(spoken.Min)
+        string remedy = format.IsAtLeast(supported.Min)
             ? $"Install a build that supports {format} and restart the member"
             : $"First install an earlier build that supports {format} and a newer format on all members. "
                 + "Install this build once the newer format is active";
         return new RaftKvException(
-            $"The group writes log format {format}, but this build of member {node} supports {spoken}. {remedy}. The data directory needs "
+            $"The group writes log format {format}, but this build of member {node} supports {supported}. {remedy}. The data directory needs "
             + "no change.",
             WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
     }
@@ -77,18 +77,18 @@ internal static class StopReasons
         + "member with an empty state machine if the log is complete. Otherwise, remove the member and add it again.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
-    public static RaftKvException NobodyToRebuildFrom(NodeId node) => new(
+    public static RaftKvException NoRebuildSource(NodeId node) => new(
         $"The state of member {node} was found to differ from that of the majority, and no other member that stores state is left to rebuild it "
         + "from. Start such a member, or restore the cluster from a backup.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     /// <summary>Wraps a worker's exception. A storage failure keeps its own message, which includes the file.</summary>
-    public static RaftKvException From(Exception met) => met switch
+    public static RaftKvException From(Exception exception) => exception switch
     {
-        RaftKvException named => named,
+        RaftKvException known => known,
         StorageException storage => new RaftKvException(
             $"The node faulted because its storage failed: {storage.Message}", WriteOutcome.NotApplied, null, storage)
         { Error = RaftKvError.Storage },
-        _ => new RaftKvException($"The node faulted: {met.Message}", WriteOutcome.NotApplied, null, met) { Error = RaftKvError.Faulted },
+        _ => new RaftKvException($"The node faulted: {exception.Message}", WriteOutcome.NotApplied, null, exception) { Error = RaftKvError.Faulted },
     };
 }

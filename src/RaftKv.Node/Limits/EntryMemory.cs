@@ -20,10 +20,10 @@ internal sealed class EntryMemory(long heldBytesMax, long unwrittenBytesMax, lon
     private const long WindowBytesMax = 1024 * 1024;
 
     // A group can hold twice its apply limit: the pages being applied, and as many bytes again that wait to be applied, in addition to its window.
-    private const int PartsOfApply = 2;
+    private const int ApplyLimitFactor = 2;
 
     // The apply limit of a group that has the host to itself.
-    private readonly long _applyBytesMax = Math.Min(8 * 1024 * 1024, heldBytesMax / 4 / PartsOfApply);
+    private readonly long _applyBytesMax = Math.Min(8 * 1024 * 1024, heldBytesMax / 4 / ApplyLimitFactor);
     private readonly MemoryShare _held = new(heldBytesMax);
     private readonly MemoryShare _unwritten = new(unwrittenBytesMax);
     private int _groups;
@@ -41,10 +41,10 @@ internal sealed class EntryMemory(long heldBytesMax, long unwrittenBytesMax, lon
     public long Unwritten => _unwritten.Used;
 
     /// <summary>Whether the disk's backlog is so large that no group accepts entries.</summary>
-    public bool IsFull => Unwritten >= UnwrittenBytesAlone;
+    public bool IsFull => Unwritten >= SoleGroupUnwrittenMax;
 
     /// <summary>The unwritten bytes at which a sole group stops accepting entries.</summary>
-    public long UnwrittenBytesAlone => UnwrittenBytesMax - pieceBytesMax;
+    public long SoleGroupUnwrittenMax => UnwrittenBytesMax - pieceBytesMax;
 
     /// <summary>Whether any of the on-demand half is left.</summary>
     public bool HasRoom => Held < heldBytesMax / 2;
@@ -54,30 +54,30 @@ internal sealed class EntryMemory(long heldBytesMax, long unwrittenBytesMax, lon
     public void GroupLeft() => Interlocked.Decrement(ref _groups);
 
     /// <summary>Returns a group's current limits.</summary>
-    /// <param name="own">The group's current usage.</param>
-    public EntryLimits LimitsFor(in GroupEntries own)
+    /// <param name="usage">The group's current usage.</param>
+    public EntryLimits LimitsFor(in GroupEntryUsage usage)
     {
         int groups = Math.Max(1, Volatile.Read(ref _groups));
         long window = heldBytesMax / 4 / groups;
-        long least = Math.Max(1, heldBytesMax / 4 / PartsOfApply / groups);
-        long left = heldBytesMax / 2 - (Held - own.Held);
-        long unwritten = UnwrittenBytesAlone - (Unwritten - own.Unwritten);
+        long minApplyBytes = Math.Max(1, heldBytesMax / 4 / ApplyLimitFactor / groups);
+        long freeBytes = heldBytesMax / 2 - (Held - usage.Held);
+        long unwritten = SoleGroupUnwrittenMax - (Unwritten - usage.Unwritten);
         return new EntryLimits(
             Math.Min(WindowBytesMax, window),
-            Math.Clamp(left / 2 / PartsOfApply, least, Math.Max(least, _applyBytesMax)),
+            Math.Clamp(freeBytes / 2 / ApplyLimitFactor, minApplyBytes, Math.Max(minApplyBytes, _applyBytesMax)),
             Math.Max(0, groups == 1 ? unwritten : unwritten / 2));
     }
 
     /// <summary>Whether a group's limit is lower than it would be without other groups.</summary>
-    public bool IsCut(in EntryLimits told) => told.ApplyBytes < _applyBytesMax;
+    public bool IsReduced(in EntryLimits limits) => limits.ApplyBytes < _applyBytesMax;
 
     /// <summary>Updates a group's usage.</summary>
-    public void Report(ref GroupEntries own, in GroupEntries now)
+    public void Report(ref GroupEntryUsage usage, in GroupEntryUsage current)
     {
-        if (now.Held != own.Held)
-            _held.Take(now.Held - own.Held);
-        if (now.Unwritten != own.Unwritten)
-            _unwritten.Take(now.Unwritten - own.Unwritten);
-        own = now;
+        if (current.Held != usage.Held)
+            _held.Reserve(current.Held - usage.Held);
+        if (current.Unwritten != usage.Unwritten)
+            _unwritten.Reserve(current.Unwritten - usage.Unwritten);
+        usage = current;
     }
 }

@@ -12,14 +12,14 @@ namespace RaftKv.Node.Limits;
 internal sealed class MemoryBudget
 {
     // The shares are sixteenths of the budget.
-    private const int Whole = 16;
+    private const int PartCount = 16;
 
     /// <summary>Divides a budget.</summary>
     /// <param name="bytesMax">The budget.</param>
     /// <param name="payloadBytesMax">The longest payload.</param>
     public MemoryBudget(long bytesMax, int payloadBytesMax)
     {
-        long part = bytesMax / Whole;
+        long part = bytesMax / PartCount;
         Requests = new MemoryShare(4 * part);
         PeersBytesMax = 3 * part;
         Received = new MemoryShare(2 * part);
@@ -43,5 +43,5 @@ internal sealed class MemoryBudget
     public EntryMemory Entries { get; }
 
     /// <summary>Returns the smallest budget in which every share can hold the largest payload.</summary>
-    public static long Least(int payloadBytesMax, int peers) => MemoryMinimum.Bytes(payloadBytesMax, peers);
+    public static long MinimumBytes(int payloadBytesMax, int peers) => MemoryMinimum.Bytes(payloadBytesMax, peers);
 }

@@ -15,7 +15,7 @@ internal sealed class MemoryShare(long bytesMax)
     /// Reserves bytes unless that would exceed the limit. It never overshoots, even briefly, because metrics would show that and other callers would
     /// be rejected.
     /// </summary>
-    public bool TryTake(long bytes)
+    public bool TryReserve(long bytes)
     {
         long used = Used;
         while (used + bytes <= bytesMax)
@@ -29,7 +29,7 @@ internal sealed class MemoryShare(long bytesMax)
     }
 
     /// <summary>Accounts for bytes that are already in use. The caller has ensured that they fit.</summary>
-    public void Take(long bytes) => Interlocked.Add(ref _used, bytes);
+    public void Reserve(long bytes) => Interlocked.Add(ref _used, bytes);
 
-    public void Give(long bytes) => Interlocked.Add(ref _used, -bytes);
+    public void Release(long bytes) => Interlocked.Add(ref _used, -bytes);
 }

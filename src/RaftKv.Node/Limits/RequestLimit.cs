@@ -13,14 +13,14 @@ internal sealed class RequestLimit(long countMax, MemoryShare memory)
     /// <summary>The memory that a request uses in addition to its payload.</summary>
     public const int OverheadBytes = 256;
 
-    private const int Whole = 64;
+    private const int FullShare = 64;
     private const int GrowthPerTick = 4;
 
     private long _bytes;
     private long _count;
 
     // The fraction of the limits that currently applies, in parts of Whole.
-    private int _share = Whole;
+    private int _share = FullShare;
 
     /// <summary>The approximate number of requests in flight.</summary>
     public long Count => Volatile.Read(ref _count);
@@ -30,27 +30,27 @@ internal sealed class RequestLimit(long countMax, MemoryShare memory)
         long bytes = OverheadBytes + payloadBytes;
         int share = Volatile.Read(ref _share);
         long count = Interlocked.Increment(ref _count);
-        long own = Interlocked.Add(ref _bytes, bytes);
-        long left = memory.BytesMax - memory.Used;
-        bool fits = count == 1 || (count <= countMax * share / Whole && own <= left / Whole * share);
-        if (fits && memory.TryTake(bytes))
+        long groupBytes = Interlocked.Add(ref _bytes, bytes);
+        long freeBytes = memory.BytesMax - memory.Used;
+        bool fits = count == 1 || (count <= countMax * share / FullShare && groupBytes <= freeBytes / FullShare * share);
+        if (fits && memory.TryReserve(bytes))
             return true;
-        LeaveAlone(bytes);
+        DecrementCounters(bytes);
         return false;
     }
 
     public void Leave(int payloadBytes)
     {
         long bytes = OverheadBytes + payloadBytes;
-        LeaveAlone(bytes);
-        memory.Give(bytes);
+        DecrementCounters(bytes);
+        memory.Release(bytes);
     }
 
     /// <summary>Called once per tick. Shrinks the limits by a quarter while requests wait too long, and otherwise grows them again.</summary>
     public void Adapt(bool isBehind) =>
-        Volatile.Write(ref _share, isBehind ? Math.Max(1, _share * 3 / 4) : Math.Min(Whole, _share + GrowthPerTick));
+        Volatile.Write(ref _share, isBehind ? Math.Max(1, _share * 3 / 4) : Math.Min(FullShare, _share + GrowthPerTick));
 
-    private void LeaveAlone(long bytes)
+    private void DecrementCounters(long bytes)
     {
         Interlocked.Decrement(ref _count);
         Interlocked.Add(ref _bytes, -bytes);

@@ -9,7 +9,7 @@ namespace RaftKv.Node;
 internal interface ILogEraser
 {
     /// <summary>Describes old data that this log cannot erase, or null.</summary>
-    string? Remainder { get; }
+    string? UnerasableData { get; }
 
     /// <summary>Whether the log has finished an erasure, even before a restart.</summary>
     Task<bool> HasErasedAsync(long erasure);

@@ -73,7 +73,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
 
     void IStateMachine.Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
-        using Lock.Scope changing = _lock.EnterScope();
+        using Lock.Scope scope = _lock.EnterScope();
         try
         {
             for (int i = 0; i < commands.Length; i++)
@@ -139,7 +139,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
 
     private void Replace(CheckpointReader checkpoint)
     {
-        using Lock.Scope changing = _lock.EnterScope();
+        using Lock.Scope scope = _lock.EnterScope();
         try
         {
             (Applied, Format, _bytesSinceCheckpoint) = (checkpoint.Header.Position, checkpoint.Header.Format, 0);

@@ -26,7 +26,7 @@ internal static class CommandEnvelope
         return memory.AsMemory(0, HeaderBytes + payload.Length);
     }
 
-    public static void Seal(Span<byte> envelope, NodeId origin, long session, long requestId)
+    public static void WriteHeader(Span<byte> envelope, NodeId origin, long session, long requestId)
     {
         envelope[0] = Version;
         BinaryPrimitives.WriteInt64LittleEndian(envelope[1..], origin.Value);
@@ -35,7 +35,7 @@ internal static class CommandEnvelope
     }
 
     /// <summary>Reads a header. Returns false if the bytes are not an envelope of a known version.</summary>
-    public static bool TryOpen(ReadOnlySpan<byte> envelope, out NodeId origin, out long session, out long requestId)
+    public static bool TryReadHeader(ReadOnlySpan<byte> envelope, out NodeId origin, out long session, out long requestId)
     {
         (origin, session, requestId) = (NodeId.None, 0, 0);
         if (envelope.Length < HeaderBytes || envelope[0] != Version)
@@ -50,10 +50,10 @@ internal static class CommandEnvelope
     public static byte[] Attestation(ReadOnlySpan<byte> from) => [AttestationVersion, .. from];
 
     /// <summary>Reads the payload of an attestation entry. Returns false for any other payload.</summary>
-    public static bool TryOpenAttestation(ReadOnlyMemory<byte> payload, out ReadOnlyMemory<byte> from)
+    public static bool TryReadAttestation(ReadOnlyMemory<byte> payload, out ReadOnlyMemory<byte> from)
     {
-        bool isOne = payload.Length is >= 1 and <= SliceDigest.NextBytesMax + 1 && payload.Span[0] == AttestationVersion;
-        from = isOne ? payload[1..] : default;
-        return isOne;
+        bool isAttestation = payload.Length is >= 1 and <= SliceDigest.NextBytesMax + 1 && payload.Span[0] == AttestationVersion;
+        from = isAttestation ? payload[1..] : default;
+        return isAttestation;
     }
 }

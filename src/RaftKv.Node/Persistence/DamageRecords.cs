@@ -11,19 +11,19 @@ namespace RaftKv.Node.Persistence;
 internal static class DamageRecords
 {
     // The state of this pseudo-group is an 8-byte number, and 1 byte that is 1 if the previous log was quarantined (renamed).
-    private const long NoteGroup = long.MaxValue;
-    private const int NoteBytes = 9;
+    private const long MarkerGroup = long.MaxValue;
+    private const int MarkerBytes = 9;
 
     /// <summary>Marks the groups that may have lost an unknown amount of data, and records whether a whole group may have been lost.</summary>
     /// <param name="log">The log, just opened.</param>
-    /// <param name="number">A random number for this opening of the log.</param>
-    /// <param name="hasSetAside">Whether quarantined (renamed) log files still exist.</param>
+    /// <param name="epoch">A random number for this opening of the log.</param>
+    /// <param name="hasQuarantinedFiles">Whether quarantined (renamed) log files still exist.</param>
     /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
-    public static void Write(WriteAheadLog log, long number, bool hasSetAside)
+    public static void Write(WriteAheadLog log, long epoch, bool hasQuarantinedFiles)
     {
-        bool isAnew = log.Groups.Count == 0;
+        bool isNewLog = log.Groups.Count == 0;
         WalBatch batch = new();
-        foreach (long group in log.Recovery.DoubtfulGroups.Where(group => group != NoteGroup))
+        foreach (long group in log.Recovery.DoubtfulGroups.Where(group => group != MarkerGroup))
         {
             ReadOnlyMemory<byte> stored = log.State(group);
             NodeState? state = stored.IsEmpty
@@ -32,24 +32,24 @@ internal static class DamageRecords
             if (state is { IsDoubtful: false })
                 batch.SetState(group, (state with { IsDoubtful = true }).Encode());
         }
-        bool isLost = hasSetAside && (isAnew || IsLost(log));
+        bool isLost = hasQuarantinedFiles && (isNewLog || IsLost(log));
         if (log.Recovery.MayLackGroups || isLost != IsLost(log))
         {
-            Span<byte> note = stackalloc byte[NoteBytes];
-            BinaryPrimitives.WriteInt64LittleEndian(note, number);
-            note[^1] = isLost ? (byte)1 : (byte)0;
-            batch.SetState(NoteGroup, note);
+            Span<byte> marker = stackalloc byte[MarkerBytes];
+            BinaryPrimitives.WriteInt64LittleEndian(marker, epoch);
+            marker[^1] = isLost ? (byte)1 : (byte)0;
+            batch.SetState(MarkerGroup, marker);
         }
         log.Append(batch);
     }
 
     /// <summary>Whether an earlier log was quarantined as unreadable. It may have contained a group that this log lacks.</summary>
-    internal static bool IsLost(WriteAheadLog log) => log.State(NoteGroup) is { Length: NoteBytes } note && note.Span[^1] == 1;
+    internal static bool IsLost(WriteAheadLog log) => log.State(MarkerGroup) is { Length: MarkerBytes } marker && marker.Span[^1] == 1;
 
     /// <summary>Returns the epoch for a group that is not in the log. It changes after any damage that may have destroyed a whole group.</summary>
     internal static long FreshEpoch(WriteAheadLog log)
     {
-        ReadOnlyMemory<byte> note = log.State(NoteGroup);
-        return note.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(note.Span);
+        ReadOnlyMemory<byte> marker = log.State(MarkerGroup);
+        return marker.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(marker.Span);
     }
 }

@@ -13,11 +13,11 @@ public sealed class EntryRepair
     // The size limit of one repair response.
     private const long BytesMax = 1024 * 1024;
 
-    private readonly GroupLog _group;
+    private readonly RaftGroupLog _group;
     private readonly StateReplacement _replacement;
     private readonly WalBatch _batch = new();
 
-    internal EntryRepair(GroupLog group, StateReplacement replacement) => (_group, _replacement) = (group, replacement);
+    internal EntryRepair(RaftGroupLog group, StateReplacement replacement) => (_group, _replacement) = (group, replacement);
 
     /// <summary>The damage in the group's log. Until it is repaired, the store can be used only for the repair.</summary>
     public GroupDamage Damage => _group.Damage;
@@ -32,32 +32,32 @@ public sealed class EntryRepair
     /// <exception cref="RaftKvException">Data is missing, and no other member could provide it.</exception>
     public GroupDamage Examine(NodeId self, LogPosition machine)
     {
-        _replacement.SettleDistrust(machine);
+        _replacement.ResolveUntrustedState(machine);
         if (Damage.IsNone)
             return Damage;
         Configuration configuration = _group.NewestReadable(_group.LastConfiguration);
-        bool isAlone = configuration.Members() is [var only] && only == self;
+        bool isSoleMember = configuration.Members() is [var only] && only == self;
         bool canRepair = _group.Log.CanRepair;
-        if ((isAlone || !canRepair) && TryRelease(machine))
+        if ((isSoleMember || !canRepair) && TryRelease(machine))
             return Damage;
-        bool canHelp = !isAlone && ((canRepair && !Damage.IsDoubtful) || CanSpare(configuration, [self]));
+        bool canPeersRepair = !isSoleMember && ((canRepair && !Damage.IsDoubtful) || HasQuorumWithout(configuration, [self]));
         // A log that does not support repair is discarded, like one that lost its tail.
-        if (canHelp && !canRepair && !Damage.IsDoubtful)
+        if (canPeersRepair && !canRepair && !Damage.IsDoubtful)
             Doubt();
-        return Damage.IsNone || canHelp ? Damage : throw StopReasons.Irreparable(Damage.Places);
+        return Damage.IsNone || canPeersRepair ? Damage : throw StopReasons.Irreparable(Damage.Places);
     }
 
     /// <summary>Whether the group still has a quorum without the given members.</summary>
-    internal static bool CanSpare(Configuration configuration, IReadOnlyCollection<NodeId> spared)
+    internal static bool HasQuorumWithout(Configuration configuration, IReadOnlyCollection<NodeId> excluded)
     {
-        return CanSpare(configuration.Voters) && CanSpare(configuration.VotersOutgoing);
+        return HasQuorumWithout(configuration.Voters) && HasQuorumWithout(configuration.VotersOutgoing);
 
-        bool CanSpare(ReadOnlySpan<NodeId> voters)
+        bool HasQuorumWithout(ReadOnlySpan<NodeId> voters)
         {
-            int left = 0;
+            int remaining = 0;
             foreach (NodeId voter in voters)
-                left += spared.Contains(voter) ? 0 : 1;
-            return voters.IsEmpty || left > voters.Length / 2;
+                remaining += excluded.Contains(voter) ? 0 : 1;
+            return voters.IsEmpty || remaining > voters.Length / 2;
         }
     }
 
@@ -121,7 +121,7 @@ public sealed class EntryRepair
             // The log cannot be released, because the configuration at that position is among the missing entries.
             return false;
         }
-        _group.LookForDamage();
+        _group.RefreshDamage();
         return Damage.IsNone;
     }
 
@@ -133,11 +133,11 @@ public sealed class EntryRepair
         (long first, long last, long anchor) = (ask.Hole.First.Value, ask.Hole.Last.Value, ask.Hole.Anchor.Index.Value);
         (WriteAheadLog log, long number) = (_group.Log, _group.Number);
         List<WalEntry> stored = [];
-        bool isHeld = first > _group.State.Base.Index.Value && first >= log.FirstIndex(number) && anchor <= log.LastIndex(number)
+        bool hasEntries = first > _group.State.Base.Index.Value && first >= log.FirstIndex(number) && anchor <= log.LastIndex(number)
             && log.Tag(number, anchor) == ask.Hole.Anchor.Term.Value;
         try
         {
-            if (isHeld)
+            if (hasEntries)
                 log.Read(number, first, last, BytesMax, stored);
         }
         catch (Storage.StorageCorruptException)
@@ -156,14 +156,14 @@ public sealed class EntryRepair
         foreach (Entry entry in entries)
             _batch.AddRepair(_group.Number, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
         _group.Log.Append(_batch);
-        _group.LookForDamage();
+        _group.RefreshDamage();
     }
 
     /// <summary>Records that the log has lost entries, so that the member must be readmitted.</summary>
     public void Doubt()
     {
         _group.Write(_group.State with { IsDoubtful = true });
-        _group.LookForDamage();
+        _group.RefreshDamage();
     }
 
     /// <summary>
@@ -177,20 +177,20 @@ public sealed class EntryRepair
     public IReadOnlyList<string> BeginAnew(long epoch, LogPosition machineApplied)
     {
         IReadOnlyList<string> copies = _group.Log.CopyDamaged();
-        HardState promised = _group.State.HardState;
-        Term term = promised.Term > machineApplied.Term ? promised.Term : machineApplied.Term;
-        NodeId vote = term == promised.Term ? promised.VotedFor : NodeId.None;
+        HardState hardState = _group.State.HardState;
+        Term term = hardState.Term > machineApplied.Term ? hardState.Term : machineApplied.Term;
+        NodeId vote = term == hardState.Term ? hardState.VotedFor : NodeId.None;
         // Keep the format that was active at the state machine's position, until the new log specifies another. If damage has destroyed that
         // information, later entries would be misread, so the state must first be replaced by a snapshot.
         LogFormat? format = _group.FormatAt(machineApplied);
-        Configuration nobody = format is { } known ? new Configuration([], format: known) : Configuration.Empty;
-        NodeState anew = new(new HardState(term, vote, machineApplied.Index), machineApplied, nobody)
+        Configuration noMembers = format is { } known ? new Configuration([], format: known) : Configuration.Empty;
+        NodeState newState = new(new HardState(term, vote, machineApplied.Index), machineApplied, noMembers)
         {
             Epoch = epoch,
             IsDistrusted = _group.State.IsDistrusted || format is null,
             Rebuilds = _group.State.Rebuilds,
         };
-        _group.MoveTo(GroupNumbers.Free(_group.Log), anew);
+        _group.MoveTo(GroupNumbers.FindUnused(_group.Log), newState);
         return copies;
     }
 }

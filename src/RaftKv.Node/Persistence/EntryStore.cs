@@ -15,7 +15,7 @@ public sealed class EntryStore
 {
     private const long ReadBytesMax = 4 * 1024 * 1024;
 
-    private readonly GroupLog _group;
+    private readonly RaftGroupLog _group;
     private readonly WalBatch _batch = new();
 
     /// <summary>Opens a group in an open log.</summary>
@@ -26,7 +26,7 @@ public sealed class EntryStore
     public EntryStore(WriteAheadLog log, GroupId group, Configuration founding)
     {
         ArgumentNullException.ThrowIfNull(log);
-        _group = new GroupLog(log, group, founding);
+        _group = new RaftGroupLog(log, group, founding);
         Replacement = new StateReplacement(_group);
         Repair = new EntryRepair(_group, Replacement);
         NewClusterLog = new NewClusterLog(_group);
@@ -54,8 +54,8 @@ public sealed class EntryStore
     /// <param name="host">The process's incarnation.</param>
     public long Incarnation(long host)
     {
-        long own = host ^ _group.State.Epoch;
-        return own == 0 ? host : own;
+        long incarnation = host ^ _group.State.Epoch;
+        return incarnation == 0 ? host : incarnation;
     }
 
     /// <summary>The configuration at the log's base.</summary>
@@ -75,7 +75,7 @@ public sealed class EntryStore
     /// </exception>
     public RaftRestore Restore(NodeId self, LogPosition machineApplied)
     {
-        Replacement.Settle(machineApplied);
+        Replacement.ResolvePendingInstall(machineApplied);
         (WriteAheadLog log, long number) = (_group.Log, _group.Number);
         LogPosition start = _group.State.Base;
         // Finish releasing the log's prefix, in case a crash interrupted that.
@@ -83,13 +83,13 @@ public sealed class EntryStore
             log.Release(number, start.Index.Value);
         LogIndex last = LogIndex.Max(start.Index, new LogIndex(log.LastIndex(number)));
         if (machineApplied.Index > last)
-            throw GroupLog.Damaged($"The state machine has applied entry {machineApplied}, but the log ends at {last}.");
+            throw RaftGroupLog.Damaged($"The state machine has applied entry {machineApplied}, but the log ends at {last}.");
         // A witness has no state, so it needs no entries.
         bool isWitness = _group.State.Configuration.IsWitness(self);
         if (machineApplied.Index < start.Index && !isWitness)
-            throw GroupLog.Damaged($"The state machine needs the entries after {machineApplied}, but the log begins after {start}.");
+            throw RaftGroupLog.Damaged($"The state machine needs the entries after {machineApplied}, but the log begins after {start}.");
         if (last > start.Index && log.FirstIndex(number) > start.Index.Next.Value)
-            throw GroupLog.Damaged($"The log should begin after {start}, but its first entry is {log.FirstIndex(number)}.");
+            throw RaftGroupLog.Damaged($"The log should begin after {start}, but its first entry is {log.FirstIndex(number)}.");
         IReadOnlyList<ConfigurationEntry> configurations = _group.ReadConfigurations(last);
         return new RaftRestore
         {
@@ -140,7 +140,7 @@ public sealed class EntryStore
                 state = state with { HardState = hardState };
             }
             Invariant.Check(persist.Entries.IsEmpty || (state.Installing is null && persist.Entries.Span[0].Index > state.Base.Index));
-            state = state.After(persist.Entries.Span);
+            state = state.AfterAppend(persist.Entries.Span);
             foreach (Entry entry in persist.Entries.Span)
                 batch.AddEntry(_group.Number, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
         }

@@ -9,10 +9,10 @@ namespace RaftKv.Node.Persistence;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class GroupDamage
 {
-    private const int PlacesNamedMax = 4;
+    private const int LocationsListedMax = 4;
 
-    private GroupDamage(IReadOnlyList<LogHole> holes, bool isDoubtful, LogIndex configurationsThrough, string places) =>
-        (Holes, IsDoubtful, ConfigurationsThrough, Places) = (holes, isDoubtful, configurationsThrough, places);
+    private GroupDamage(IReadOnlyList<LogHole> holes, bool isDoubtful, LogIndex configurationsThrough, string locations) =>
+        (Holes, IsDoubtful, ConfigurationsThrough, Places) = (holes, isDoubtful, configurationsThrough, locations);
 
     /// <summary>No damage.</summary>
     public static GroupDamage None { get; } = new([], false, LogIndex.Zero, "");
@@ -43,7 +43,7 @@ public sealed class GroupDamage
         long first = Math.Max(log.FirstIndex(group), state.Base.Index.Value + 1);
         long last = log.LastIndex(group);
         bool lacksBeginning = last > state.Base.Index.Value && first > state.Base.Index.Value + 1;
-        List<(long First, long Last)> missing = Missing(log, group, first, last);
+        List<(long First, long Last)> missing = FindMissingRanges(log, group, first, last);
         List<LogHole> holes = [];
         bool lacksEnd = false;
         foreach ((long from, long to) in missing)
@@ -71,14 +71,14 @@ public sealed class GroupDamage
     }
 
     // Damaged entries may have been released, overwritten or repaired since they were found.
-    private static List<(long First, long Last)> Missing(WriteAheadLog log, long group, long first, long last)
+    private static List<(long First, long Last)> FindMissingRanges(WriteAheadLog log, long group, long first, long last)
     {
         SortedSet<long> indexes = [];
         foreach (WalLoss loss in log.Recovery.Damage.SelectMany(damage => damage.Lost).Where(loss => loss.Group == group))
         {
             for (long index = Math.Max(first, loss.FirstIndex); index <= Math.Min(last, loss.LastIndex); index++)
             {
-                if (!IsThere(log, group, index))
+                if (!IsReadable(log, group, index))
                     indexes.Add(index);
             }
         }
@@ -93,7 +93,7 @@ public sealed class GroupDamage
         return missing;
     }
 
-    private static bool IsThere(WriteAheadLog log, long group, long index)
+    private static bool IsReadable(WriteAheadLog log, long group, long index)
     {
         if (log.Tag(group, index) == WriteAheadLog.UnknownTag)
             return false;
@@ -116,10 +116,10 @@ public sealed class GroupDamage
             return $"all entries of group {group} (the log could not be read and was set aside; its files end with .damaged)";
         if (isDoubtful)
             lost.Add("possibly newer entries or the term and vote");
-        List<string> places =
-            [.. log.Recovery.Damage.Take(PlacesNamedMax).Select(damage => $"{damage.File}, offset {damage.Offset}: {damage.What}")];
-        if (log.Recovery.Damage.Count > PlacesNamedMax)
-            places.Add($"and {log.Recovery.Damage.Count - PlacesNamedMax} more");
-        return $"{string.Join(", ", lost)} of group {group} ({string.Join("; ", places)})";
+        List<string> locations =
+            [.. log.Recovery.Damage.Take(LocationsListedMax).Select(damage => $"{damage.File}, offset {damage.Offset}: {damage.What}")];
+        if (log.Recovery.Damage.Count > LocationsListedMax)
+            locations.Add($"and {log.Recovery.Damage.Count - LocationsListedMax} more");
+        return $"{string.Join(", ", lost)} of group {group} ({string.Join("; ", locations)})";
     }
 }

@@ -14,7 +14,7 @@ internal static class GroupNumbers
     public const long ReservedFrom = 1L << 62;
 
     /// <summary>Returns an unused reserved number.</summary>
-    public static long Free(WriteAheadLog log)
+    public static long FindUnused(WriteAheadLog log)
     {
         IReadOnlyList<long> taken = log.Groups;
         long number = ReservedFrom;

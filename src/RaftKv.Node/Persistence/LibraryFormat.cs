@@ -20,5 +20,5 @@ internal static class LibraryFormat
     public const int Attestations = 2;
 
     /// <summary>Combines this build's library versions with a state machine's range of formats.</summary>
-    public static LogFormatRange With(int machineMin, int machineMax) => new(new LogFormat(Min, machineMin), new LogFormat(Max, machineMax));
+    public static LogFormatRange RangeFor(int machineMin, int machineMax) => new(new LogFormat(Min, machineMin), new LogFormat(Max, machineMax));
 }

@@ -5,11 +5,11 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>The log writes that move a group's directory to another cluster, or start a new cluster from it.</summary>
-internal sealed class NewClusterLog(GroupLog group)
+internal sealed class NewClusterLog(RaftGroupLog group)
 {
     /// <summary>Persists the outcome of an installation that a crash interrupted, so that later starts need not determine it again.</summary>
     /// <param name="restored">The result of <see cref="EntryStore.Restore"/>.</param>
-    public void Settle(RaftRestore restored)
+    public void PersistInstallOutcome(RaftRestore restored)
     {
         group.Write(group.State);
         group.Log.Release(group.Number, restored.Base.Index.Value);
@@ -23,18 +23,18 @@ internal sealed class NewClusterLog(GroupLog group)
     /// <param name="batch">Receives the entry and the state. Nothing is durable until the caller appends it.</param>
     public void StageSoleMember(NodeId self, RaftRestore restored, WalBatch batch)
     {
-        Configuration present = restored.ConfigurationAt(restored.Last);
+        Configuration current = restored.ConfigurationAt(restored.Last);
         Configuration sole = new(
             [self],
-            incarnations: present.IncarnationOf(self) is var disk and not 0 ? [new MemberIncarnation(self, disk)] : [],
-            addresses: present.AddressOf(self) is { } address ? [new MemberAddress(self, address)] : [],
-            format: present.Format);
+            incarnations: current.IncarnationOf(self) is var incarnation and not 0 ? [new MemberIncarnation(self, incarnation)] : [],
+            addresses: current.AddressOf(self) is { } address ? [new MemberAddress(self, address)] : [],
+            format: current.Format);
         Term lastTerm = restored.TermRuns.Count > 0 ? restored.TermRuns[^1].Term : restored.Base.Term;
         LogPosition position = new(new Term(Math.Max(restored.HardState.Term.Value, lastTerm.Value) + 1), restored.Last.Next);
         Entry entry = new(position, EntryKind.Configuration, ConfigurationCodec.Encode(sole));
         batch.AddEntry(group.Number, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
         // Trust the state again, because no other member is left that could provide a better one.
-        group.State = group.State.After([entry]) with
+        group.State = group.State.AfterAppend([entry]) with
         {
             HardState = new HardState(position.Term, self, position.Index),
             Installing = null,
@@ -53,7 +53,7 @@ internal sealed class NewClusterLog(GroupLog group)
 
     /// <summary>Appends the tail of a log from another system to a group that has just been started.</summary>
     /// <param name="former">The entries that follow the group's base.</param>
-    public void GoOn(FormerLog former)
+    public void AppendFormerLog(FormerLog former)
     {
         WalBatch batch = new();
         long term = Math.Max(former.Term.Value, group.State.Base.Term.Value);
@@ -66,7 +66,7 @@ internal sealed class NewClusterLog(GroupLog group)
             if (!isEmpty)
             {
                 CommandEnvelope.Copy(command.Payload.Span, payload);
-                CommandEnvelope.Seal(payload, NodeId.None, session: 0, requestId: 0);
+                CommandEnvelope.WriteHeader(payload, NodeId.None, session: 0, requestId: 0);
             }
             EntryKind kind = isEmpty ? EntryKind.Noop : EntryKind.Command;
             batch.AddEntry(group.Number, command.Position.Index.Value, command.Position.Term.Value, (byte)kind, payload);

@@ -123,22 +123,22 @@ internal sealed record NodeState(HardState HardState, LogPosition Base, Configur
     }
 
     /// <summary>Returns the state after appending entries, which overwrite the log from their first index on.</summary>
-    public NodeState After(ReadOnlySpan<Entry> appended)
+    public NodeState AfterAppend(ReadOnlySpan<Entry> appended)
     {
         if (appended.IsEmpty)
             return this;
-        int kept = ConfigurationEntries.Length;
-        while (kept > 0 && ConfigurationEntries[kept - 1] >= appended[0].Index)
-            kept--;
+        int keptCount = ConfigurationEntries.Length;
+        while (keptCount > 0 && ConfigurationEntries[keptCount - 1] >= appended[0].Index)
+            keptCount--;
         List<LogIndex>? added = null;
         foreach (Entry entry in appended)
         {
             if (entry.Kind == EntryKind.Configuration)
                 (added ??= []).Add(entry.Index);
         }
-        return kept == ConfigurationEntries.Length && added is null
+        return keptCount == ConfigurationEntries.Length && added is null
             ? this
-            : this with { ConfigurationEntries = [.. ConfigurationEntries.AsSpan(0, kept), .. added ?? []] };
+            : this with { ConfigurationEntries = [.. ConfigurationEntries.AsSpan(0, keptCount), .. added ?? []] };
     }
 
     private static bool TryReadIndexes(ref ReadOnlySpan<byte> rest, out LogIndex[] indexes)

@@ -71,12 +71,12 @@ internal static class PrivateFiles
     public static void Flush(FileStream file)
     {
         file.Flush();
-        Require(DiskFlush.OfFile(file.SafeFileHandle), file.Name);
+        Require(DiskFlush.FlushFile(file.SafeFileHandle), file.Name);
     }
 
     /// <summary>Flushes a directory's entries to disk.</summary>
     /// <exception cref="IOException">The flush failed, so the directory's entries on disk are unknown.</exception>
-    public static void FlushDirectory(string path) => Require(DiskFlush.OfDirectory(path), path);
+    public static void FlushDirectory(string path) => Require(DiskFlush.FlushDirectory(path), path);
 
     private static string FullPath(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
 

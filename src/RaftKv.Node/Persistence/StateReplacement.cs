@@ -12,10 +12,10 @@ namespace RaftKv.Node.Persistence;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StateReplacement
 {
-    private readonly GroupLog _group;
+    private readonly RaftGroupLog _group;
     private readonly WalBatch _batch = new();
 
-    internal StateReplacement(GroupLog group) => _group = group;
+    internal StateReplacement(RaftGroupLog group) => _group = group;
 
     /// <summary>Whether the state machine's state is untrusted, and must be replaced by a snapshot before it is used.</summary>
     public bool IsDistrusted => _group.State.IsDistrusted;
@@ -24,7 +24,7 @@ public sealed class StateReplacement
     public int Rebuilds => _group.State.Rebuilds;
 
     /// <summary>Whether a snapshot installation is recorded as pending, as after a crash during one.</summary>
-    internal bool IsUnderWay => _group.State.Installing is not null;
+    internal bool IsInstalling => _group.State.Installing is not null;
 
     /// <summary>Whether the state can be rebuilt, either from a complete log or from another member that stores data.</summary>
     /// <param name="self">This member's ID.</param>
@@ -64,16 +64,16 @@ public sealed class StateReplacement
     /// </summary>
     public void End()
     {
-        PendingInstall done = _group.State.Installing
+        PendingInstall install = _group.State.Installing
             ?? throw new InvalidOperationException("The snapshot installation cannot be completed, because none is in progress.");
-        (LogPosition position, long index) = (done.Position, done.Position.Index.Value);
+        (LogPosition position, long index) = (install.Position, install.Position.Index.Value);
         (WriteAheadLog log, long number) = (_group.Log, _group.Number);
-        bool holds = position == _group.State.Base
+        bool hasPosition = position == _group.State.Base
             || (index >= log.FirstIndex(number) && index <= log.LastIndex(number) && log.Tag(number, index) == position.Term.Value);
-        LogIndex[] following = [.. _group.State.ConfigurationEntries.Where(entry => holds && entry > position.Index)];
+        LogIndex[] following = [.. _group.State.ConfigurationEntries.Where(entry => hasPosition && entry > position.Index)];
         _batch.Clear();
         // Truncate the log by overwriting one entry, which removes all later entries. The release below removes the earlier ones.
-        if (!holds && index <= log.LastIndex(number))
+        if (!hasPosition && index <= log.LastIndex(number))
             _batch.AddEntry(number, Math.Max(index, log.FirstIndex(number)), position.Term.Value, (byte)EntryKind.Noop, []);
         // Adopt the snapshot's term if it is newer. This member has not voted in that term.
         HardState hardState = position.Term > _group.State.HardState.Term
@@ -83,7 +83,7 @@ public sealed class StateReplacement
         {
             HardState = hardState,
             Base = position,
-            Configuration = done.Configuration,
+            Configuration = install.Configuration,
             ConfigurationEntries = following,
             Installing = null,
             IsDistrusted = false,
@@ -92,35 +92,36 @@ public sealed class StateReplacement
         log.Append(_batch);
         _group.State = state;
         log.Release(number, index);
-        _group.LookForDamage();
+        _group.RefreshDamage();
     }
 
     /// <summary>
-    /// Calls <see cref="Settle"/>. Then, if the state machine is empty and no entry has been released, lets the state be rebuilt from the log.
+    /// Calls <see cref="ResolvePendingInstall"/>. Then, if the state machine is empty and no entry has been released, lets the state be rebuilt from
+    /// the log.
     /// </summary>
-    internal void SettleDistrust(LogPosition machine)
+    internal void ResolveUntrustedState(LogPosition machine)
     {
-        Settle(machine);
+        ResolvePendingInstall(machine);
         if (_group.State.IsDistrusted && machine == LogPosition.Zero && _group.State.Base == LogPosition.Zero)
             _group.Write(_group.State with { IsDistrusted = false });
     }
 
     /// <summary>Completes or abandons an installation that a crash interrupted. The state machine's position shows how far it got.</summary>
-    internal void Settle(LogPosition machineApplied)
+    internal void ResolvePendingInstall(LogPosition machineApplied)
     {
         if (_group.State.Installing is not { } pending)
             return;
         // An untrusted state may be as new as the snapshot, so its position proves the installation only if the log ends before the snapshot.
-        bool isOld = _group.State.IsDistrusted && pending.Position.Index.Value <= _group.Log.LastIndex(_group.Number);
-        bool isThere = machineApplied.Index >= pending.Position.Index;
-        if (isThere && !isOld)
+        bool mayBeOldState = _group.State.IsDistrusted && pending.Position.Index.Value <= _group.Log.LastIndex(_group.Number);
+        bool hasReachedSnapshot = machineApplied.Index >= pending.Position.Index;
+        if (hasReachedSnapshot && !mayBeOldState)
             End();
         else
             _group.State = _group.State with { Installing = null };
         // A position between the old state and the new one means that the disk has lost part of the installed snapshot.
-        bool isBetween = machineApplied.Index < pending.Position.Index && machineApplied.Index > _group.State.Base.Index
+        bool isPartlyInstalled = machineApplied.Index < pending.Position.Index && machineApplied.Index > _group.State.Base.Index
             && machineApplied.Index.Value > _group.Log.LastIndex(_group.Number);
-        if (isBetween)
+        if (isPartlyInstalled)
             Distrust();
     }
 }

@@ -12,16 +12,16 @@ internal static class ConfiguredList
 {
     private const string SectionType = "Microsoft.Extensions.Configuration.ConfigurationSection";
     private const string ChainedType = "Microsoft.Extensions.Configuration.ChainedConfigurationProvider";
-    private const string InAssembly = ", Microsoft.Extensions.Configuration";
+    private const string AssemblySuffix = ", Microsoft.Extensions.Configuration";
 
     /// <summary>Returns the entries separated by commas, or null if there are none.</summary>
     /// <param name="section">The setting.</param>
     /// <param name="root">The configuration that contains the setting, or null if the caller has only the section.</param>
     /// <param name="withKeys">Whether each entry of a section is written as <c>key=value</c>.</param>
-    /// <param name="mistake">A sentence for the user if the setting is ambiguous; otherwise null.</param>
-    public static string? Read(IConfigurationSection section, IConfiguration? root, bool withKeys, out string? mistake)
+    /// <param name="error">A sentence for the user if the setting is ambiguous; otherwise null.</param>
+    public static string? Read(IConfigurationSection section, IConfiguration? root, bool withKeys, out string? error)
     {
-        mistake = null;
+        error = null;
         IConfigurationSection[] entries = [.. section.GetChildren()];
         if (entries.Length > 0 && !string.IsNullOrEmpty(section.Value))
         {
@@ -29,11 +29,11 @@ internal static class ConfiguredList
             int last = Array.FindLastIndex(sources, source => source.TryGet(section.Path, out _));
             if (last < 0 || sources[last].GetChildKeys([], section.Path).Any())
             {
-                mistake = $"{section.Path} is set both as a string and as a list of entries. Remove one of them.";
+                error = $"{section.Path} is set both as a string and as a list of entries. Remove one of them.";
                 return null;
             }
-            string[] later = [.. sources.Skip(last + 1).SelectMany(source => source.GetChildKeys([], section.Path))];
-            entries = [.. entries.Where(entry => later.Contains(entry.Key, StringComparer.OrdinalIgnoreCase))];
+            string[] overridingKeys = [.. sources.Skip(last + 1).SelectMany(source => source.GetChildKeys([], section.Path))];
+            entries = [.. entries.Where(entry => overridingKeys.Contains(entry.Key, StringComparer.OrdinalIgnoreCase))];
         }
         if (entries.Length == 0)
             return string.IsNullOrEmpty(section.Value) ? null : section.Value;
@@ -58,9 +58,9 @@ internal static class ConfiguredList
         source.GetType().FullName == ChainedType && Inner(source) is IConfigurationRoot inner ? Flatten(inner) : [source]);
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_root")]
-    private static extern ref IConfigurationRoot RootOf([UnsafeAccessorType(SectionType + InAssembly)] object section);
+    private static extern ref IConfigurationRoot RootOf([UnsafeAccessorType(SectionType + AssemblySuffix)] object section);
 
     // This property is public, but its type is in a package that the library does not reference.
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_Configuration")]
-    private static extern IConfiguration Inner([UnsafeAccessorType(ChainedType + InAssembly)] object source);
+    private static extern IConfiguration Inner([UnsafeAccessorType(ChainedType + AssemblySuffix)] object source);
 }

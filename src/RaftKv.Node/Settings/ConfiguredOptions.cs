@@ -12,63 +12,63 @@ internal sealed class ConfiguredOptions
     /// <summary>Hides an option from the binder, so that only its section property reads it.</summary>
     public const string NoKey = "(read from its section)";
 
-    private readonly SortedDictionary<string, string> _mistakes = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, string> _errors = new(StringComparer.Ordinal);
 
-    public IEnumerable<string> Mistakes => _mistakes.Values;
+    public IEnumerable<string> Errors => _errors.Values;
 
-    public NodeId NodeId(IConfigurationSection? section, NodeId otherwise)
+    public NodeId NodeId(IConfigurationSection? section, NodeId fallback)
     {
         if (Text(section, "a member ID") is not { } text)
-            return otherwise;
-        return TryNumber(text, out NodeId id) ? id : Refuse(section!, text, "a member ID, such as 1", otherwise);
+            return fallback;
+        return TryParseNodeId(text, out NodeId id) ? id : Refuse(section!, text, "a member ID, such as 1", fallback);
     }
 
     /// <summary>Reads a local listen address, which must be an IP address and not a host name.</summary>
-    public IPEndPoint? Listen(IConfigurationSection? section, IPEndPoint? otherwise)
+    public IPEndPoint? Listen(IConfigurationSection? section, IPEndPoint? fallback)
     {
-        const string Wanted = "an IP address with a port, such as 127.0.0.1:7001";
-        if (Text(section, Wanted) is not { } text)
-            return otherwise;
-        return AddressText.Parse(text) as IPEndPoint ?? Refuse(section!, text, Wanted, otherwise);
+        const string Expected = "an IP address with a port, such as 127.0.0.1:7001";
+        if (Text(section, Expected) is not { } text)
+            return fallback;
+        return AddressText.Parse(text) as IPEndPoint ?? Refuse(section!, text, Expected, fallback);
     }
 
-    public EndPoint? Address(IConfigurationSection? section, EndPoint? otherwise)
+    public EndPoint? Address(IConfigurationSection? section, EndPoint? fallback)
     {
-        if (Text(section, AddressText.Wanted) is not { } text)
-            return otherwise;
-        return AddressText.Parse(text) ?? Refuse(section!, text, AddressText.Wanted, otherwise);
+        if (Text(section, AddressText.ExpectedFormat) is not { } text)
+            return fallback;
+        return AddressText.Parse(text) ?? Refuse(section!, text, AddressText.ExpectedFormat, fallback);
     }
 
-    public TimeSpan Duration(IConfigurationSection? section, TimeSpan otherwise) =>
-        Value(section, DurationText.Parse, DurationText.Wanted) ?? otherwise;
+    public TimeSpan Duration(IConfigurationSection? section, TimeSpan fallback) =>
+        Value(section, DurationText.Parse, DurationText.ExpectedFormat) ?? fallback;
 
     /// <summary>Returns null if the value is absent or invalid.</summary>
-    public T? Value<T>(IConfigurationSection? section, Func<string, T?> parse, string wanted)
-        where T : struct => Text(section, wanted) is { } text ? parse(text) ?? Refuse<T?>(section!, text, wanted, null) : null;
+    public T? Value<T>(IConfigurationSection? section, Func<string, T?> parse, string expected)
+        where T : struct => Text(section, expected) is { } text ? parse(text) ?? Refuse<T?>(section!, text, expected, null) : null;
 
     /// <summary>Reads the members from a section that maps IDs to addresses, or from a single string.</summary>
-    public IReadOnlyDictionary<NodeId, EndPoint> Members(IConfigurationSection? section, IReadOnlyDictionary<NodeId, EndPoint> otherwise)
+    public IReadOnlyDictionary<NodeId, EndPoint> Members(IConfigurationSection? section, IReadOnlyDictionary<NodeId, EndPoint> fallback)
     {
-        const string Wanted = "each member's ID and address, such as 1=127.0.0.1:7001,2=127.0.0.1:7002, or a section with the IDs as keys";
+        const string Expected = "each member's ID and address, such as 1=127.0.0.1:7001,2=127.0.0.1:7002, or a section with the IDs as keys";
         if (section is null)
-            return otherwise;
+            return fallback;
         if (!string.IsNullOrEmpty(section.Value))
-            return List(section, withKeys: true) is { } text ? Together(section, text, Wanted, otherwise) : otherwise;
-        Dictionary<NodeId, EndPoint> members = new(otherwise);
+            return List(section, withKeys: true) is { } text ? ParseMemberList(section, text, Expected, fallback) : fallback;
+        Dictionary<NodeId, EndPoint> members = new(fallback);
         foreach (IConfigurationSection member in section.GetChildren())
         {
-            if (!TryNumber(member.Key, out NodeId id))
+            if (!TryParseNodeId(member.Key, out NodeId id))
                 Refuse(member, member.Key, "a member ID as its key", id);
             else if (Address(member, null) is { } address)
                 members[id] = address;
             else
-                _mistakes.TryAdd(member.Path, $"{member.Path} is empty, but must be the address of member {id}.");
+                _errors.TryAdd(member.Path, $"{member.Path} is empty, but must be the address of member {id}.");
         }
         return members;
     }
 
-    private IReadOnlyDictionary<NodeId, EndPoint> Together(
-        IConfigurationSection section, string text, string wanted, IReadOnlyDictionary<NodeId, EndPoint> otherwise)
+    private IReadOnlyDictionary<NodeId, EndPoint> ParseMemberList(
+        IConfigurationSection section, string text, string expected, IReadOnlyDictionary<NodeId, EndPoint> fallback)
     {
         try
         {
@@ -76,7 +76,7 @@ internal sealed class ConfiguredOptions
         }
         catch (FormatException)
         {
-            return Refuse(section, text, wanted, otherwise);
+            return Refuse(section, text, expected, fallback);
         }
     }
 
@@ -85,9 +85,9 @@ internal sealed class ConfiguredOptions
     {
         if (section is null)
             return null;
-        string? text = ConfiguredList.Read(section, root: null, withKeys, out string? mistake);
-        if (mistake is not null)
-            _mistakes[section.Path] = mistake;
+        string? text = ConfiguredList.Read(section, root: null, withKeys, out string? error);
+        if (error is not null)
+            _errors[section.Path] = error;
         return text;
     }
 
@@ -95,10 +95,10 @@ internal sealed class ConfiguredOptions
     public void Refuse(IConfigurationSection? section)
     {
         if (section.Exists())
-            _mistakes[section!.Path] = $"{section.Path} cannot be set by configuration. It is an object, so set it in code.";
+            _errors[section!.Path] = $"{section.Path} cannot be set by configuration. It is an object, so set it in code.";
     }
 
-    private static bool TryNumber(string text, out NodeId id)
+    private static bool TryParseNodeId(string text, out NodeId id)
     {
         bool isNumber = long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long number) && number > 0;
         id = new NodeId(number);
@@ -106,16 +106,16 @@ internal sealed class ConfiguredOptions
     }
 
     // An empty value counts as unset, as is usual for environment variables.
-    private string? Text(IConfigurationSection? section, string wanted)
+    private string? Text(IConfigurationSection? section, string expected)
     {
         if (section?.GetChildren().Any() == true)
-            _mistakes[section.Path] = $"{section.Path} is a section, but must be {wanted}.";
+            _errors[section.Path] = $"{section.Path} is a section, but must be {expected}.";
         return string.IsNullOrEmpty(section?.Value) ? null : section.Value;
     }
 
-    private T Refuse<T>(IConfigurationSection section, string text, string wanted, T otherwise)
+    private T Refuse<T>(IConfigurationSection section, string text, string expected, T fallback)
     {
-        _mistakes[section.Path] = $"{section.Path} is '{SecretText.Show(text)}', but must be {wanted}.";
-        return otherwise;
+        _errors[section.Path] = $"{section.Path} is '{SecretText.Redact(text)}', but must be {expected}.";
+        return fallback;
     }
 }

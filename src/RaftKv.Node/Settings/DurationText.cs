@@ -7,10 +7,10 @@ namespace RaftKv;
 /// <remarks><see cref="TimeSpan.Parse(string)"/> alone would read <c>5</c> as five days, and <c>24:00:00</c> as 24 days.</remarks>
 internal static class DurationText
 {
-    public const string Wanted = "a duration, such as 00:00:05, 5s, 24h or 7d";
+    public const string ExpectedFormat = "a duration, such as 00:00:05, 5s, 24h or 7d";
 
-    private static readonly Regex Clock = new(@"^([0-9]{1,9}):([0-9]{1,9}):([0-9]{1,9}(?:\.[0-9]{1,7})?)$");
-    private static readonly Regex WithUnits = new(@"^(?:([0-9]{1,12}(?:\.[0-9]{1,7})?) ?(ms|s|m|h|d) ?){1,5}$");
+    private static readonly Regex ClockPattern = new(@"^([0-9]{1,9}):([0-9]{1,9}):([0-9]{1,9}(?:\.[0-9]{1,7})?)$");
+    private static readonly Regex UnitsPattern = new(@"^(?:([0-9]{1,12}(?:\.[0-9]{1,7})?) ?(ms|s|m|h|d) ?){1,5}$");
 
     /// <summary>Returns null if the text is not a duration, or has no unit.</summary>
     public static TimeSpan? Parse(string text)
@@ -18,9 +18,9 @@ internal static class DurationText
         text = text.Trim();
         if (text == "0")
             return TimeSpan.Zero;
-        if (Clock.Match(text) is { Success: true } clock)
+        if (ClockPattern.Match(text) is { Success: true } clock)
             return Sum([(clock.Groups[1].Value, "h"), (clock.Groups[2].Value, "m"), (clock.Groups[3].Value, "s")]);
-        if (WithUnits.Match(text) is { Success: true } parts)
+        if (UnitsPattern.Match(text) is { Success: true } parts)
             return Sum(parts.Groups[1].Captures.Zip(parts.Groups[2].Captures, static (number, unit) => (number.Value, unit.Value)));
         return text.Contains(':', StringComparison.Ordinal) && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan time) ? time : null;
     }

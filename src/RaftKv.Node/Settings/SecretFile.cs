@@ -16,18 +16,18 @@ internal static class SecretFile
     /// <param name="setting">The name of the setting.</param>
     /// <param name="path">Its value, as the user wrote it. Null is accepted.</param>
     /// <param name="root">The folder at which a relative path begins; empty for the current directory.</param>
-    public static string? Mistake(string setting, string? path, string root = "") =>
+    public static string? FindError(string setting, string? path, string root = "") =>
         path is null || File.Exists(Path.Combine(root, path)) ? null
-        : IsEvidentlyPath(path, root) ? $"{setting} is '{path}', but that file does not exist or is not accessible."
+        : LooksLikePath(path, root) ? $"{setting} is '{path}', but that file does not exist or is not accessible."
         : $"{setting} is not the path of an existing file. Write the file's path, not its content. The value is not shown, as it may be a secret.";
 
     /// <summary>Returns the path if the file exists.</summary>
     /// <exception cref="FileNotFoundException">The file does not exist.</exception>
     public static string Require(string setting, string path) =>
-        Mistake(setting, path) is { } mistake ? throw new FileNotFoundException(mistake) : path;
+        FindError(setting, path) is { } error ? throw new FileNotFoundException(error) : path;
 
     // A slash alone does not prove a path, because Base64 contains slashes and may begin with one. The folder must exist and not be the root.
-    private static bool IsEvidentlyPath(string path, string root) =>
+    private static bool LooksLikePath(string path, string root) =>
         path.Length <= LengthMax && !path.Any(char.IsControl) && !path.Contains("-----", StringComparison.Ordinal)
         && (Extensions.Contains(Path.GetExtension(path), StringComparer.OrdinalIgnoreCase)
             || (Path.GetDirectoryName(path) is { } folder && folder.Trim('/', '\\').Length > 0 && Directory.Exists(Path.Combine(root, folder))));

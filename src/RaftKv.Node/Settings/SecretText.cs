@@ -9,16 +9,16 @@ internal static partial class SecretText
     private const int PhraseLengthMin = 32;
 
     /// <summary>Returns an invalid value for an error message, or a note in its place if it may be a secret.</summary>
-    public static string Show(string value)
+    public static string Redact(string value)
     {
-        string shown = UrlText.Redact(value);
-        return IsOpaque(shown) ? "(not shown, as it may be a secret)" : shown;
+        string redacted = UrlText.Redact(value);
+        return LooksLikeSecret(redacted) ? "(not shown, as it may be a secret)" : redacted;
     }
 
     /// <summary>Whether a text is evidently a path. Random base64 has slashes too, but matches less than once in ten million keys.</summary>
     public static bool IsPath(string text) => PathForm().IsMatch(text.Trim());
 
-    private static bool IsOpaque(string text)
+    private static bool LooksLikeSecret(string text)
     {
         if (text.Length < OpaqueLengthMin || !text.Any(char.IsLetter) || IsPath(text))
             return false;

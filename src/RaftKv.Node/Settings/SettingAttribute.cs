@@ -11,10 +11,10 @@ internal sealed class SettingAttribute : Attribute
     public long Max { get; set; } = long.MaxValue;
 
     /// <summary>Whether 0 is valid too.</summary>
-    public bool OrZero { get; set; }
+    public bool AllowsZero { get; set; }
 
     /// <summary>The valid range as text for messages. By default the raw numbers are printed, which does not suit durations.</summary>
-    public string? Wanted { get; set; }
+    public string? RangeText { get; set; }
 
     /// <summary>The server's flag, without dashes.</summary>
     public string? Flag { get; set; }
@@ -23,12 +23,12 @@ internal sealed class SettingAttribute : Attribute
     public string Help { get; set; } = "";
 
     /// <summary>Returns the message for a value that is out of range, or null.</summary>
-    public string? Mistake(string name, object? value)
+    public string? FindError(string name, object? value)
     {
         long? number = value switch { int small => small, long large => large, TimeSpan time => time.Ticks, _ => null };
-        if (number is null || (number >= Min && number <= Max) || (OrZero && number == 0))
+        if (number is null || (number >= Min && number <= Max) || (AllowsZero && number == 0))
             return null;
         string range = Max != long.MaxValue ? $"between {Min} and {Max}" : Min <= 1 ? $"{Min} or more" : $"at least {Min}";
-        return $"{name} is {value}, but must be {(OrZero ? "0 or " : "")}{Wanted ?? range}.";
+        return $"{name} is {value}, but must be {(AllowsZero ? "0 or " : "")}{RangeText ?? range}.";
     }
 }

@@ -6,8 +6,8 @@ namespace RaftKv;
 
 /// <summary>One option of an options class.</summary>
 /// <param name="Property">Its public property, whose name is also its configuration key.</param>
-/// <param name="Declared">Its range and its flag.</param>
-internal sealed record SettingRow(PropertyInfo Property, SettingAttribute Declared)
+/// <param name="Attribute">Its range and its flag.</param>
+internal sealed record SettingRow(PropertyInfo Property, SettingAttribute Attribute)
 {
     public string Name => Property.Name;
 
@@ -28,19 +28,19 @@ internal static class SettingTable<[DynamicallyAccessedMembers(DynamicallyAccess
     ];
 
     /// <summary>Returns one message for each option that is out of its range.</summary>
-    public static IEnumerable<string> Mistakes(T options, string prefix = "") =>
-        Rows.Select(row => row.Declared.Mistake(prefix + row.Name, row.Property.GetValue(options))).OfType<string>();
+    public static IEnumerable<string> FindErrors(T options, string prefix = "") =>
+        Rows.Select(row => row.Attribute.FindError(prefix + row.Name, row.Property.GetValue(options))).OfType<string>();
 
     /// <summary>Copies each option to the lower layer's option with the same name and type, unless the caller has converted it.</summary>
-    public static TLower PassDown<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TLower>(
-        T options, TLower lower, params string[] converted)
+    public static TLower CopyTo<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TLower>(
+        T options, TLower target, params string[] converted)
         where TLower : class
     {
         foreach ((SettingRow from, SettingRow to) in Rows.Where(row => !converted.Contains(row.Name))
             .Join(SettingTable<TLower>.Rows, static row => (row.Name, row.Type), static row => (row.Name, row.Type), ValueTuple.Create))
         {
-            to.Property.SetValue(lower, from.Property.GetValue(options));
+            to.Property.SetValue(target, from.Property.GetValue(options));
         }
-        return lower;
+        return target;
     }
 }

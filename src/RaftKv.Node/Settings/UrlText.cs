@@ -4,10 +4,10 @@ namespace RaftKv;
 internal static class UrlText
 {
     /// <summary>Removes the user, the password and the query from each URL in a text, even from one that is malformed.</summary>
-    public static string Redact(string text) => string.Join(' ', text.Split(' ').Select(RedactOne));
+    public static string Redact(string text) => string.Join(' ', text.Split(' ').Select(RedactUrl));
 
     /// <summary>Redacts a text that contains at most one URL, whose secret may contain spaces.</summary>
-    public static string RedactOne(string word)
+    public static string RedactUrl(string word)
     {
         int start = word.IndexOf(":/", StringComparison.Ordinal);
         if (start < 0)

@@ -7,12 +7,12 @@ namespace RaftKv;
 internal static class ValueText
 {
     // MB and GB are refused: people mean powers of 1000 as often as powers of 1024.
-    public const string SizeWanted = "a number of bytes, such as 1048576, 64MiB or 1GiB";
+    public const string ExpectedSize = "a number of bytes, such as 1048576, 64MiB or 1GiB";
 
     private static readonly Regex Size = new(@"^\s*([0-9]{1,12}(?:\.[0-9]{1,6})?) ?([KMGTkmgt])[Ii][Bb]?\s*$");
 
     /// <summary>Returns null if the text is neither true nor false.</summary>
-    public static bool? Switch(string text) => text.Trim().ToUpperInvariant() switch
+    public static bool? ParseBool(string text) => text.Trim().ToUpperInvariant() switch
     {
         "TRUE" or "1" or "YES" or "ON" => true,
         "FALSE" or "0" or "NO" or "OFF" => false,
@@ -20,7 +20,7 @@ internal static class ValueText
     };
 
     /// <summary>Rewrites a size such as <c>64MiB</c> or <c>2Gi</c> as a number of bytes. Any other text is returned unchanged.</summary>
-    public static string InBytes(string text)
+    public static string ExpandSize(string text)
     {
         if (Size.Match(text) is not { Success: true } size)
             return text;

@@ -36,9 +36,9 @@ internal static class BindingFile
         using IStorageFile file = directory.Open(Name);
         byte[] bytes = new byte[Math.Min(file.Length, PeerReportCodec.BytesMax)];
         file.ReadExactly(0, bytes);
-        bool isWhole = bytes.Length >= Magic.Length + sizeof(uint) && bytes.AsSpan().StartsWith(Magic)
+        bool isIntact = bytes.Length >= Magic.Length + sizeof(uint) && bytes.AsSpan().StartsWith(Magic)
             && BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(^sizeof(uint))) == Crc32C.Compute(bytes.AsSpan(..^sizeof(uint)));
-        return (isWhole ? PeerReportCodec.Decode(bytes[Magic.Length..^sizeof(uint)]) : null)
+        return (isIntact ? PeerReportCodec.Decode(bytes[Magic.Length..^sizeof(uint)]) : null)
             ?? throw new StorageCorruptException(Path.Combine(directory.Path, Name), 0, "the list of initial members is damaged; delete the file");
     }
 }

@@ -22,7 +22,7 @@ internal sealed class CustomLog : IDisposable
     private ILogStore? _store;
 
     // The log that the check opened is reused, because opening reads every entry.
-    private WriteAheadLog? _found;
+    private WriteAheadLog? _openedLog;
 
     private CustomLog(IStorageDirectory root, IStorageDirectory folder, ILogger logger) => (_root, _folder, _logger) = (root, folder, logger);
 
@@ -37,18 +37,19 @@ internal sealed class CustomLog : IDisposable
     {
         if (identity?.Log is { StoreIdentity: null } files)
         {
-            throw DirectoryErrors.Wrong($"The log of the member in {root.Path} is in {files.Path}. Before you set OpenLog, move those files to "
-                + $"{Path.Combine(root.Path, LogDirectory.InnerName)} and start the member once without LogDirectory and OpenLog.");
+            throw DirectoryErrors.WrongDirectory(
+                $"The log of the member in {root.Path} is in {files.Path}. Before you set OpenLog, move those files to "
+                + $"{Path.Combine(root.Path, LogDirectory.DefaultFolderName)} and start the member once without LogDirectory and OpenLog.");
         }
         IStorageDirectory folder = options.LogDirectory is { } path
-            ? LogDirectory.OpenOutside(root, identity, path)
+            ? LogDirectory.OpenExternal(root, identity, path)
             : root.OpenDirectory(FolderName);
         CustomLog log = new(root, folder, options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance);
         try
         {
             log._lock = options.LogDirectory is null ? null : DirectoryErrors.Lock(folder);
             log._store = OpenStore(options.OpenLog!, folder.Path);
-            log._found = WriteAheadLog.OpenExisting(log._store, root);
+            log._openedLog = WriteAheadLog.OpenExisting(log._store, root);
             log.Check(identity);
             return log;
         }
@@ -63,23 +64,23 @@ internal sealed class CustomLog : IDisposable
     public void Claim(NodeIdentity identity)
     {
         if (identity.Log is null)
-            Fill(identity);
-        NodeIdentity claimed = identity with { Log = new LogLocation(_folder.Path, _found?.Identity ?? identity.Log!.StoreIdentity) };
+            CopyOrCreateLog(identity);
+        NodeIdentity claimed = identity with { Log = new LogLocation(_folder.Path, _openedLog?.Identity ?? identity.Log!.StoreIdentity) };
         if (claimed != identity)
             IdentityFile.Replace(_root, claimed);
-        LogDirectory.DeleteInner(_root);
+        LogDirectory.DeleteDefaultLog(_root);
     }
 
     /// <summary>Opens the log. The caller closes it before this instance.</summary>
     public WriteAheadLog OpenLog()
     {
-        (WriteAheadLog? found, _found) = (_found, null);
+        (WriteAheadLog? found, _openedLog) = (_openedLog, null);
         return found ?? Reopen();
     }
 
     public void Dispose()
     {
-        _found?.Dispose();
+        _openedLog?.Dispose();
         (ILogStore? store, _store) = (_store, null);
         try
         {
@@ -106,10 +107,10 @@ internal sealed class CustomLog : IDisposable
         }
     }
 
-    private static bool HoldSame(WriteAheadLog one, WriteAheadLog other) =>
-        one.Identity == other.Identity && one.Groups.SequenceEqual(other.Groups) && one.Groups.All(group =>
-            one.LastIndex(group) == other.LastIndex(group) && one.State(group).Span.SequenceEqual(other.State(group).Span)
-            && one.TagRuns(group).SequenceEqual(other.TagRuns(group)));
+    private static bool HaveSameContent(WriteAheadLog first, WriteAheadLog other) =>
+        first.Identity == other.Identity && first.Groups.SequenceEqual(other.Groups) && first.Groups.All(group =>
+            first.LastIndex(group) == other.LastIndex(group) && first.State(group).Span.SequenceEqual(other.State(group).Span)
+            && first.TagRuns(group).SequenceEqual(other.TagRuns(group)));
 
     private WriteAheadLog Reopen() =>
         WriteAheadLog.OpenExisting(_store!, _root)
@@ -117,27 +118,29 @@ internal sealed class CustomLog : IDisposable
 
     private void Check(NodeIdentity? identity)
     {
-        if (identity?.Log is { } place && _found is null)
-            throw DirectoryErrors.LogMissing(_root, place, $"the log store {Name} is empty");
-        if (_found is null || _found.Identity == identity?.Log?.StoreIdentity || (identity is { Log: null } && IsFromInterruptedStart(identity)))
+        if (identity?.Log is { } location && _openedLog is null)
+            throw DirectoryErrors.LogMissing(_root, location, $"the log store {Name} is empty");
+        if (_openedLog is null || _openedLog.Identity == identity?.Log?.StoreIdentity
+            || (identity is { Log: null } && IsFromInterruptedStart(identity)))
             return;
         string remedy = identity?.Log is null
             ? "Use an empty log store. If the data directory that belongs to that log is lost permanently, empty the store."
             : "Use the log store that the member had before.";
-        throw DirectoryErrors.Wrong($"The log store {Name} holds a log that does not belong to {_root.Path}. {remedy}");
+        throw DirectoryErrors.WrongDirectory($"The log store {Name} holds a log that does not belong to {_root.Path}. {remedy}");
     }
 
     private bool IsFromInterruptedStart(NodeIdentity identity) =>
-        (_found!.Identity == (long)identity.Incarnation && _found.Groups.Count == 0) || UseInner(inner => HoldSame(inner, _found));
+        (_openedLog!.Identity == (long)identity.Incarnation && _openedLog.Groups.Count == 0)
+            || WithDefaultLog(inner => HaveSameContent(inner, _openedLog));
 
-    private void Fill(NodeIdentity identity)
+    private void CopyOrCreateLog(NodeIdentity identity)
     {
-        if (_found is { Groups.Count: > 0 })
+        if (_openedLog is { Groups.Count: > 0 })
             return;
-        _found?.Dispose();
-        if (!UseInner(Copy))
+        _openedLog?.Dispose();
+        if (!WithDefaultLog(Copy))
             WriteAheadLog.Create(_store!, (long)identity.Incarnation);
-        _found = Reopen();
+        _openedLog = Reopen();
     }
 
     private bool Copy(WriteAheadLog inner)
@@ -154,9 +157,9 @@ internal sealed class CustomLog : IDisposable
     }
 
     // Returns false if there is no log in the folder wal.
-    private bool UseInner(Func<WriteAheadLog, bool> use)
+    private bool WithDefaultLog(Func<WriteAheadLog, bool> use)
     {
-        using IStorageDirectory files = _root.OpenDirectory(LogDirectory.InnerName);
+        using IStorageDirectory files = _root.OpenDirectory(LogDirectory.DefaultFolderName);
         if (LogDirectory.LogFiles(files).Length == 0)
             return false;
         using WriteAheadLog inner = WriteAheadLog.Open(files, new WalOptions { KeepWhatFollowsDamage = true });

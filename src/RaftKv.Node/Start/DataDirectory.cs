@@ -18,35 +18,35 @@ internal sealed class DataDirectory : IDisposable
     private readonly bool _ownsRoot;
     private readonly IDisposable _lock;
     private LogDirectory? _log;
-    private CustomLog? _ownLog;
-    private IStorageDirectory? _inner;
+    private CustomLog? _customLog;
+    private IStorageDirectory? _defaultLogFolder;
 
-    private DataDirectory(IStorageDirectory root, bool ownsRoot, IDisposable lockHeld)
+    private DataDirectory(IStorageDirectory root, bool ownsRoot, IDisposable directoryLock)
     {
         _root = root;
         _ownsRoot = ownsRoot;
-        _lock = lockHeld;
+        _lock = directoryLock;
     }
 
-    /// <summary>Opens, locks and verifies a directory. A directory without an identity gets one from <see cref="Claim"/>.</summary>
+    /// <summary>Opens, locks and verifies a directory. A directory without an identity gets one from <see cref="GetOrCreateIdentity"/>.</summary>
     /// <exception cref="RaftKvException">
     /// Another process has locked the directory, or it belongs to another node. Nothing in it was changed.
     /// </exception>
     public static DataDirectory Open(RaftNodeOptions options)
     {
         if (options.Storage is null)
-            ServerDirectory.Refuse(options.DataDirectory!);
-        DataDirectory directory = Take(options.Storage ?? OsDirectory.Open(options.DataDirectory!), owns: options.Storage is null);
+            ServerDirectory.ThrowIfServerData(options.DataDirectory!);
+        DataDirectory directory = Acquire(options.Storage ?? OsDirectory.Open(options.DataDirectory!), owns: options.Storage is null);
         try
         {
             SeededDirectory.RequireFinished(directory.Root);
             bool wasForced = IdentityFile.ReadNext(directory.Root) is not null;
             if (!wasForced)
-                directory.RequireOwn(options);
+                directory.VerifyIdentity(options);
             directory.FindLog(options);
             ForcedNewCluster.Finish(directory);
             if (wasForced)
-                directory.RequireOwn(options);
+                directory.VerifyIdentity(options);
             return directory;
         }
         catch
@@ -60,7 +60,7 @@ internal sealed class DataDirectory : IDisposable
     /// <param name="root">The directory.</param>
     /// <param name="owns">Whether the result owns the directory object. If so, it is also disposed of when locking fails.</param>
     /// <exception cref="RaftKvException">Another process has locked the directory.</exception>
-    public static DataDirectory Take(IStorageDirectory root, bool owns)
+    public static DataDirectory Acquire(IStorageDirectory root, bool owns)
     {
         try
         {
@@ -78,14 +78,14 @@ internal sealed class DataDirectory : IDisposable
     public IStorageDirectory Root => _root;
 
     /// <summary>Returns the node's identity, and creates one if the directory has none.</summary>
-    public NodeIdentity Claim(RaftNodeOptions options)
+    public NodeIdentity GetOrCreateIdentity(RaftNodeOptions options)
     {
         if (IdentityFile.Read(_root) is { } found)
             return found;
         ulong incarnation = BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(ulong)));
-        NodeIdentity drawn = new(options.ClusterId, options.FindsPeers ? DrawNodeId() : options.NodeId, incarnation);
-        IdentityFile.Create(_root, drawn);
-        return drawn;
+        NodeIdentity identity = new(options.ClusterId, options.UsesDiscovery ? GenerateNodeId() : options.NodeId, incarnation);
+        IdentityFile.Create(_root, identity);
+        return identity;
     }
 
     /// <summary>Checks that this member's log is at the configured location, or may be put there. No log is changed.</summary>
@@ -97,29 +97,29 @@ internal sealed class DataDirectory : IDisposable
         if (options.OpenLog is null)
             _log = LogDirectory.Open(_root, identity, options.LogDirectory);
         else
-            _ownLog = CustomLog.Open(_root, identity, options);
+            _customLog = CustomLog.Open(_root, identity, options);
     }
 
     /// <summary>Moves the log to the location that <see cref="FindLog"/> has checked, and records that location.</summary>
-    public void PlaceLog(NodeIdentity identity, WalOptions options)
+    public void RelocateLog(NodeIdentity identity, WalOptions options)
     {
         _log?.Claim(identity, options);
-        _ownLog?.Claim(identity);
+        _customLog?.Claim(identity);
     }
 
-    /// <summary>Opens the log for a starting member, after <see cref="PlaceLog"/>. The caller closes the log before this directory.</summary>
-    public OpenedLog OpenLog(WalOptions options, int others, long number) =>
-        _ownLog is null ? OpenedLog.Open(_log!.Files, options, others, number) : OpenedLog.Of(_ownLog.OpenLog(), others, number);
+    /// <summary>Opens the log for a starting member, after <see cref="RelocateLog"/>. The caller closes the log before this directory.</summary>
+    public OpenedLog OpenLog(WalOptions options, int peerCount, long epoch) =>
+        _customLog is null ? OpenedLog.Open(_log!.Files, options, peerCount, epoch) : OpenedLog.Of(_customLog.OpenLog(), peerCount, epoch);
 
     /// <summary>
     /// Opens the log at its current location with all intact records, so that damage that was already repaired does not fail the call.
     /// </summary>
-    public WriteAheadLog OpenPresentLog()
+    public WriteAheadLog OpenCurrentLog()
     {
         WalOptions options = new() { KeepWhatFollowsDamage = true };
         if (IdentityFile.Read(_root)?.Log is null)
-            return WriteAheadLog.Open(_inner ??= _root.OpenDirectory(LogDirectory.InnerName), options);
-        return _ownLog?.OpenLog() ?? WriteAheadLog.Open(_log!.Files, options);
+            return WriteAheadLog.Open(_defaultLogFolder ??= _root.OpenDirectory(LogDirectory.DefaultFolderName), options);
+        return _customLog?.OpenLog() ?? WriteAheadLog.Open(_log!.Files, options);
     }
 
     /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>
@@ -132,7 +132,7 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Whether a group's state machine has any files.</summary>
-    public bool HoldsStore(GroupId group)
+    public bool HasStore(GroupId group)
     {
         using IStorageDirectory store = OpenStore(group);
         return store.List().Count > 0;
@@ -142,40 +142,40 @@ internal sealed class DataDirectory : IDisposable
     public void DeleteStore(GroupId group)
     {
         using IStorageDirectory store = OpenStore(group);
-        Empty(store);
+        Clear(store);
     }
 
     /// <summary>Deletes every file of a directory, durably.</summary>
-    public static void Empty(IStorageDirectory directory) => directory.DeleteAll(static _ => true);
+    public static void Clear(IStorageDirectory directory) => directory.DeleteAll(static _ => true);
 
     public void Dispose()
     {
         _log?.Dispose();
-        _ownLog?.Dispose();
-        _inner?.Dispose();
+        _customLog?.Dispose();
+        _defaultLogFolder?.Dispose();
         _lock.Dispose();
         if (_ownsRoot)
             _root.Dispose();
     }
 
-    private void RequireOwn(RaftNodeOptions options)
+    private void VerifyIdentity(RaftNodeOptions options)
     {
         if (IdentityFile.Read(_root) is not { } found)
             return;
         if (found.ClusterId != options.ClusterId)
-            throw Wrong($"The directory {_root.Path} belongs to cluster {found.ClusterId}, not to {options.ClusterId}.");
-        if (found.NodeId != options.NodeId && !options.FindsPeers)
+            throw WrongDirectory($"The directory {_root.Path} belongs to cluster {found.ClusterId}, not to {options.ClusterId}.");
+        if (found.NodeId != options.NodeId && !options.UsesDiscovery)
         {
             // Such a large ID was generated, not configured.
             string advice = found.NodeId.Value > int.MaxValue ? " If it was used with Peers, set that again." : "";
-            throw Wrong($"The directory {_root.Path} belongs to node {found.NodeId}, not to node {options.NodeId}.{advice}");
+            throw WrongDirectory($"The directory {_root.Path} belongs to node {found.NodeId}, not to node {options.NodeId}.{advice}");
         }
     }
 
     // Twelve digits are readable, fit a JavaScript number, and collide in about one of 10^8 clusters of 100 members.
-    private static NodeId DrawNodeId() =>
+    private static NodeId GenerateNodeId() =>
         new((RandomNumberGenerator.GetInt32(100_000, 1_000_000) * 1_000_000L) + RandomNumberGenerator.GetInt32(1_000_000));
 
-    private static RaftKvException Wrong(string message) =>
+    private static RaftKvException WrongDirectory(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 }

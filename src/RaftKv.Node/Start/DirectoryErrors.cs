@@ -6,11 +6,12 @@ namespace RaftKv.Node.Start;
 /// <summary>The errors for a directory that cannot be used.</summary>
 internal static class DirectoryErrors
 {
-    public static RaftKvException LogMissing(IStorageDirectory root, LogLocation place, string finding) => Wrong(
-        $"The log of the member in {root.Path} is missing: {finding}. It was last in {place.Path}. Mount that disk, or specify the log's new path. "
+    public static RaftKvException LogMissing(IStorageDirectory root, LogLocation location, string finding) => WrongDirectory(
+        $"The log of the member in {root.Path} is missing: {finding}. It was last in {location.Path}. "
+        + "Mount that disk, or specify the log's new path. "
         + "If the log is lost permanently, empty the data directory too, and the other members will resend the data. A sole member needs a backup.");
 
-    public static RaftKvException Wrong(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
+    public static RaftKvException WrongDirectory(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 
     /// <summary>Locks a directory for this process.</summary>
     /// <exception cref="RaftKvException">Another process has locked the directory.</exception>

@@ -13,7 +13,7 @@ namespace RaftKv.Node.Start;
 internal static class ForcedNewCluster
 {
     /// <summary>The result of inspecting one group.</summary>
-    public readonly record struct Finding(GroupId Group, EntryStore Store, RaftRestore Restored, string? Obstacle);
+    public readonly record struct GroupInspection(GroupId Group, EntryStore Store, RaftRestore Restored, string? Obstacle);
 
     /// <summary>Completes a move that a crash interrupted after the commit point. Does nothing otherwise.</summary>
     /// <param name="directory">The directory, whose log has been located.</param>
@@ -21,15 +21,15 @@ internal static class ForcedNewCluster
     {
         if (IdentityFile.ReadNext(directory.Root) is not { } next)
             return;
-        using WriteAheadLog log = directory.OpenPresentLog();
-        Take(directory.Root, log, next.NodeId, [.. Look(log, next.NodeId, machineApplied: null)]);
+        using WriteAheadLog log = directory.OpenCurrentLog();
+        Complete(directory.Root, log, next.NodeId, [.. InspectGroups(log, next.NodeId, machineApplied: null)]);
     }
 
     /// <summary>Writes the next identity and completes the move.</summary>
-    public static void Begin(IStorageDirectory root, WriteAheadLog log, NodeIdentity next, IReadOnlyList<Finding> groups)
+    public static void Begin(IStorageDirectory root, WriteAheadLog log, NodeIdentity next, IReadOnlyList<GroupInspection> groups)
     {
-        IdentityFile.Announce(root, next);
-        Take(root, log, next.NodeId, groups);
+        IdentityFile.WriteNext(root, next);
+        Complete(root, log, next.NodeId, groups);
     }
 
     /// <summary>Inspects every group in a log.</summary>
@@ -37,7 +37,7 @@ internal static class ForcedNewCluster
     /// <param name="self">The member.</param>
     /// <param name="machineApplied">Returns a group's last applied entry. Null if that was already checked.</param>
     /// <exception cref="RaftKvException">A group's log is damaged, or does not match its state machine.</exception>
-    public static IEnumerable<Finding> Look(WriteAheadLog log, NodeId self, Func<GroupId, LogPosition>? machineApplied)
+    public static IEnumerable<GroupInspection> InspectGroups(WriteAheadLog log, NodeId self, Func<GroupId, LogPosition>? machineApplied)
     {
         foreach (long number in log.Groups)
         {
@@ -47,12 +47,12 @@ internal static class ForcedNewCluster
             EntryStore store = new(log, group, Configuration.Empty);
             if (!store.Repair.Damage.IsNone)
                 throw StopReasons.Irreparable(store.Repair.Damage.Places);
-            if (Obstacle(store, self) is { } early)
+            if (Obstacle(store, self) is { } reason)
             {
-                yield return new Finding(group, store, new RaftRestore { Configuration = store.Configuration }, early);
+                yield return new GroupInspection(group, store, new RaftRestore { Configuration = store.Configuration }, reason);
                 continue;
             }
-            bool isInstalling = store.Replacement.IsUnderWay;
+            bool isInstalling = store.Replacement.IsInstalling;
             if (isInstalling && machineApplied is null)
             {
                 throw new RaftKvException(
@@ -61,32 +61,32 @@ internal static class ForcedNewCluster
             }
             RaftRestore restored = store.Restore(self, machineApplied?.Invoke(group) ?? store.Base);
             if (isInstalling)
-                store.NewClusterLog.Settle(restored);
-            Configuration present = restored.ConfigurationAt(restored.Last);
-            yield return new Finding(group, store, restored, Obstacle(present, self));
+                store.NewClusterLog.PersistInstallOutcome(restored);
+            Configuration current = restored.ConfigurationAt(restored.Last);
+            yield return new GroupInspection(group, store, restored, Obstacle(current, self));
         }
     }
 
-    private static void Take(IStorageDirectory root, WriteAheadLog log, NodeId self, IReadOnlyList<Finding> groups)
+    private static void Complete(IStorageDirectory root, WriteAheadLog log, NodeId self, IReadOnlyList<GroupInspection> groups)
     {
         WalBatch batch = new();
-        foreach (Finding found in groups)
+        foreach (GroupInspection found in groups)
         {
             if (found.Obstacle is null)
                 found.Store.NewClusterLog.StageSoleMember(self, found.Restored, batch);
         }
         log.Append(batch);
-        IdentityFile.TakeNext(root);
+        IdentityFile.CommitNext(root);
     }
 
     // A witness is not inspected further, because it has no state machine to query.
     private static string? Obstacle(EntryStore store, NodeId self) =>
         store.Configuration.IsWitness(self) ? Obstacle(store.Configuration, self) : null;
 
-    private static string? Obstacle(Configuration present, NodeId self)
+    private static string? Obstacle(Configuration current, NodeId self)
     {
-        if (present.IsWitness(self))
+        if (current.IsWitness(self))
             return "is a witness and stores no data";
-        return present.IsMember(self) ? null : "is not a member";
+        return current.IsMember(self) ? null : "is not a member";
     }
 }

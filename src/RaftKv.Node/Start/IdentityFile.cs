@@ -36,8 +36,8 @@ internal static class IdentityFile
     private const uint Magic = 0x44494B52;
     private const ushort Version = 1;
     // A separate version, because builds that know only version 1 would start a new, empty log in the data directory.
-    private const ushort VersionWithLogPlace = 2;
-    private const int PlaceBytes = 9;
+    private const ushort VersionWithLogLocation = 2;
+    private const int LocationBytes = 9;
     private const byte BuiltInLog = 1;
     private const byte CustomLog = 2;
     private const int FixedBytes = 24;
@@ -51,10 +51,10 @@ internal static class IdentityFile
     public static void Replace(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, Name, replaces: true);
 
     /// <summary>Durably writes the identity that will replace the current one.</summary>
-    public static void Announce(IStorageDirectory directory, NodeIdentity next) => Write(directory, next, NextName);
+    public static void WriteNext(IStorageDirectory directory, NodeIdentity next) => Write(directory, next, NextName);
 
     /// <summary>Replaces the current identity with the pending one in <c>identity.next</c>.</summary>
-    public static void TakeNext(IStorageDirectory directory)
+    public static void CommitNext(IStorageDirectory directory)
     {
         directory.Rename(NextName, Name);
         directory.Flush();
@@ -92,10 +92,10 @@ internal static class IdentityFile
 
     private static byte[] Encode(NodeIdentity identity)
     {
-        byte[] place = identity.Log is null ? [] : EncodePlace(identity.Log);
-        byte[] bytes = [.. new byte[FixedBytes + identity.ClusterId.Length], .. place, .. new byte[ChecksumBytes]];
+        byte[] location = identity.Log is null ? [] : EncodeLocation(identity.Log);
+        byte[] bytes = [.. new byte[FixedBytes + identity.ClusterId.Length], .. location, .. new byte[ChecksumBytes]];
         BinaryPrimitives.WriteUInt32LittleEndian(bytes, Magic);
-        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(4), identity.Log is null ? Version : VersionWithLogPlace);
+        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(4), identity.Log is null ? Version : VersionWithLogLocation);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(6), (ushort)identity.ClusterId.Length);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(8), identity.NodeId.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(16), identity.Incarnation);
@@ -113,30 +113,30 @@ internal static class IdentityFile
         if (BinaryPrimitives.ReadUInt32LittleEndian(content) != Magic)
             throw new StorageCorruptException(path, 0, "this is not an identity file");
         ushort version = BinaryPrimitives.ReadUInt16LittleEndian(content[4..]);
-        if (version is not (Version or VersionWithLogPlace))
+        if (version is not (Version or VersionWithLogLocation))
         {
-            throw new RaftKvException($"The directory {path} has format {version}, but this version reads up to format {VersionWithLogPlace}.",
+            throw new RaftKvException($"The directory {path} has format {version}, but this version reads up to format {VersionWithLogLocation}.",
                 WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
         }
         int nameEnd = FixedBytes + BinaryPrimitives.ReadUInt16LittleEndian(content[6..]);
-        if (version == Version ? nameEnd != content.Length : nameEnd + PlaceBytes > content.Length)
+        if (version == Version ? nameEnd != content.Length : nameEnd + LocationBytes > content.Length)
             throw new StorageCorruptException(path, 6, "the length of the cluster name does not match the size of the file");
         return new NodeIdentity(
             Encoding.ASCII.GetString(content[FixedBytes..nameEnd]),
             new NodeId(BinaryPrimitives.ReadInt64LittleEndian(content[8..])),
             BinaryPrimitives.ReadUInt64LittleEndian(content[16..]))
         {
-            Log = version == Version ? null : DecodePlace(content[nameEnd..]),
+            Log = version == Version ? null : DecodeLocation(content[nameEnd..]),
         };
     }
 
-    private static byte[] EncodePlace(LogLocation place)
+    private static byte[] EncodeLocation(LogLocation location)
     {
-        byte[] bytes = [place.StoreIdentity is null ? BuiltInLog : CustomLog, .. new byte[sizeof(long)], .. Encoding.UTF8.GetBytes(place.Path)];
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), place.StoreIdentity ?? 0);
+        byte[] bytes = [location.StoreIdentity is null ? BuiltInLog : CustomLog, .. new byte[sizeof(long)], .. Encoding.UTF8.GetBytes(location.Path)];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), location.StoreIdentity ?? 0);
         return bytes;
     }
 
-    private static LogLocation DecodePlace(ReadOnlySpan<byte> bytes) =>
-        new(Encoding.UTF8.GetString(bytes[PlaceBytes..]), bytes[0] == BuiltInLog ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
+    private static LogLocation DecodeLocation(ReadOnlySpan<byte> bytes) =>
+        new(Encoding.UTF8.GetString(bytes[LocationBytes..]), bytes[0] == BuiltInLog ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
 }

@@ -16,22 +16,24 @@ internal static class InitialConfiguration
     public static NodeId[] Members(GroupId group, IReadOnlyCollection<NodeId> members, RaftNodeOptions options)
     {
         ArgumentNullException.ThrowIfNull(members);
-        RequireNumber(group);
-        NodeId[] founding = members.Count > 0 ? [.. members.Distinct()] : options.AllMembers();
-        foreach (NodeId member in founding)
+        RequireValidGroupId(group);
+        NodeId[] initialMembers = members.Count > 0 ? [.. members.Distinct()] : options.AllMembers();
+        foreach (NodeId member in initialMembers)
         {
             if (member != options.NodeId && !options.Members.ContainsKey(member))
-                throw Wrong($"Member {member} of group {group} is not a host of the cluster.");
+                throw InvalidOptions($"Member {member} of group {group} is not a host of the cluster.");
         }
-        return founding.Contains(options.NodeId) ? founding : throw Wrong($"Host {options.NodeId} is not a member of group {group}.");
+        return initialMembers.Contains(options.NodeId)
+            ? initialMembers
+            : throw InvalidOptions($"Host {options.NodeId} is not a member of group {group}.");
     }
 
     /// <summary>Rejects an invalid group ID.</summary>
     /// <exception cref="RaftKvException">The ID is out of range.</exception>
-    public static void RequireNumber(GroupId group)
+    public static void RequireValidGroupId(GroupId group)
     {
         if (group.Value is < 0 or >= GroupNumbers.ReservedFrom)
-            throw Wrong($"A group ID must be 0 or more and less than 2^62, but is {group}.");
+            throw InvalidOptions($"A group ID must be 0 or more and less than 2^62, but is {group}.");
     }
 
     /// <summary>
@@ -41,13 +43,13 @@ internal static class InitialConfiguration
     public static Configuration Of(FoundedGroup group, RaftNodeOptions options)
     {
         NodeId[] members = Members(group.Group, group.Members, options);
-        Configuration all = Of(members, options);
+        Configuration allVoters = Of(members, options);
         return group.Follows is null && group.Learners.Count == 0
-            ? all
+            ? allVoters
             : new Configuration(
                 [.. members.Except(group.Learners)],
                 learners: [.. group.Learners],
-                addresses: all.Addresses,
+                addresses: allVoters.Addresses,
                 format: group.Follows is null ? options.Formats.Min : options.Formats.Max);
     }
 
@@ -56,7 +58,7 @@ internal static class InitialConfiguration
     /// </summary>
     public static Configuration Of(NodeId[] members, RaftNodeOptions options)
     {
-        if (options.FoundsNothing)
+        if (options.WaitsToJoin)
             return Configuration.Empty;
         List<MemberAddress> addresses = [];
         foreach (NodeId member in members)
@@ -67,6 +69,6 @@ internal static class InitialConfiguration
         return new Configuration(members, addresses: [.. addresses], format: options.Formats.Min);
     }
 
-    private static RaftKvException Wrong(string message) =>
+    private static RaftKvException InvalidOptions(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
 }

@@ -15,43 +15,45 @@ internal static class InitialMembersCheck
 {
     /// <summary>Rejects options that do not match the directory.</summary>
     /// <param name="record">The recorded members, or null if there are none.</param>
-    /// <param name="named">The group's configured members.</param>
+    /// <param name="configured">The group's configured members.</param>
     /// <param name="options">The options.</param>
-    /// <param name="disk">This member's incarnation.</param>
-    /// <param name="tellUnknown">Receives the configured members that are not recorded, if they are too few to do harm.</param>
+    /// <param name="incarnation">This member's incarnation.</param>
+    /// <param name="reportUnknown">Receives the configured members that are not recorded, if they are too few to do harm.</param>
     /// <exception cref="RaftKvException">The options do not match the directory. Nothing was changed.</exception>
-    public static void Require(LoggedMembers? record, NodeId[] named, RaftNodeOptions options, long disk, Action<string> tellUnknown)
+    public static void Require(LoggedMembers? record, NodeId[] configured, RaftNodeOptions options, long incarnation, Action<string> reportUnknown)
     {
-        if (record is not { AreFounders: true } || options.AutomaticVoters > 0)
+        if (record is not { AreInitialMembers: true } || options.AutomaticVoters > 0)
             return;
 
         // Skip the check after a disk replacement: the member may have installed an old snapshot that lists only the initial members.
-        if (!record.Present.Admits(options.NodeId, disk))
+        if (!record.Current.Admits(options.NodeId, incarnation))
             return;
-        NodeId[] members = record.Present.Members();
+        NodeId[] members = record.Current.Members();
         string directory = options.DataDirectory ?? options.Storage!.Path;
-        if (options.FoundsNothing && members.Length == 1 && members[0] == options.NodeId)
+        if (options.WaitsToJoin && members.Length == 1 && members[0] == options.NodeId)
         {
-            throw Wrong($"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
+            throw WrongDirectory(
+                $"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
                 + "one. Start the member with an empty directory.");
         }
-        NodeId[] unknown = [.. named.Except(members).Order()];
-        if (unknown.Length == 0 || options.FoundsNothing)
+        NodeId[] unknown = [.. configured.Except(members).Order()];
+        if (unknown.Length == 0 || options.WaitsToJoin)
             return;
-        if (2 * unknown.Length < named.Length)
+        if (2 * unknown.Length < configured.Length)
         {
-            tellUnknown(string.Join(", ", unknown));
+            reportUnknown(string.Join(", ", unknown));
             return;
         }
-        bool hasAddress = record.Present.AddressOf(members[0]) is not null;
+        bool hasAddress = record.Current.AddressOf(members[0]) is not null;
         string addressFirst = hasAddress ? "" : $"give member {members[0]} its address with ClusterMembers.MoveAsync, ";
-        throw Wrong($"The directory {directory} holds a cluster bootstrapped with {Words(members)}, but Members also lists {Words(unknown)}, "
-            + $"which would bootstrap a second one. To keep the data, leave only {Words(members)} in Members, {addressFirst}and add the others "
+        throw WrongDirectory(
+            $"The directory {directory} holds a cluster bootstrapped with {Describe(members)}, but Members also lists {Describe(unknown)}, "
+            + $"which would bootstrap a second one. To keep the data, leave only {Describe(members)} in Members, {addressFirst}and add the others "
             + "with ClusterMembers.AddAsync or JoinThrough. Otherwise, start with empty directories on all members.");
     }
 
-    private static string Words(NodeId[] members) => MemberListText.Of(members);
+    private static string Describe(NodeId[] members) => MemberListText.Of(members);
 
-    private static RaftKvException Wrong(string message) =>
+    private static RaftKvException WrongDirectory(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 }

@@ -12,15 +12,15 @@ namespace RaftKv.Node.Start;
 internal sealed class LogDirectory : IDisposable
 {
     /// <summary>The log's folder within a data directory.</summary>
-    public const string InnerName = DirectoryEntries.Log;
+    public const string DefaultFolderName = DirectoryEntries.Log;
 
     private const int CopyBytes = 1024 * 1024;
 
     private readonly IStorageDirectory _root;
-    private readonly bool _isInner;
+    private readonly bool _isDefault;
     private IDisposable? _lock;
 
-    private LogDirectory(IStorageDirectory root, IStorageDirectory files, bool isInner) => (_root, Files, _isInner) = (root, files, isInner);
+    private LogDirectory(IStorageDirectory root, IStorageDirectory files, bool isDefault) => (_root, Files, _isDefault) = (root, files, isDefault);
 
     /// <summary>The directory. It is disposed of with this instance.</summary>
     public IStorageDirectory Files { get; }
@@ -34,32 +34,32 @@ internal sealed class LogDirectory : IDisposable
     {
         if (identity?.Log is { StoreIdentity: not null })
         {
-            throw DirectoryErrors.Wrong(
+            throw DirectoryErrors.WrongDirectory(
                 $"The member in {root.Path} keeps its log in a custom log store. Open it with the same OpenLog as before.");
         }
         if (path is null)
-            return Take(root, identity, root.OpenDirectory(InnerName), isInner: true);
-        IStorageDirectory files = OpenOutside(root, identity, path);
-        return Take(root, identity, files, isInner: files.Path == Path.Combine(root.Path, InnerName));
+            return Acquire(root, identity, root.OpenDirectory(DefaultFolderName), isDefault: true);
+        IStorageDirectory files = OpenExternal(root, identity, path);
+        return Acquire(root, identity, files, isDefault: files.Path == Path.Combine(root.Path, DefaultFolderName));
     }
 
     /// <summary>
     /// Opens an external log directory. It is created only if no log is recorded there, because it may be on a disk that is not mounted.
     /// </summary>
-    public static IStorageDirectory OpenOutside(IStorageDirectory root, NodeIdentity? identity, string path) => identity?.Log is null
+    public static IStorageDirectory OpenExternal(IStorageDirectory root, NodeIdentity? identity, string path) => identity?.Log is null
         ? OsDirectory.Open(path)
         : OsDirectory.OpenExisting(path) ?? throw DirectoryErrors.LogMissing(root, identity.Log, $"{Path.GetFullPath(path)} does not exist");
 
     /// <summary>Verifies a directory and takes ownership of it. Locks it, unless the data directory's lock covers it.</summary>
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
-    public static LogDirectory Take(IStorageDirectory root, NodeIdentity? identity, IStorageDirectory files, bool isInner)
+    public static LogDirectory Acquire(IStorageDirectory root, NodeIdentity? identity, IStorageDirectory files, bool isDefault)
     {
-        LogDirectory directory = new(root, files, isInner);
+        LogDirectory directory = new(root, files, isDefault);
         try
         {
             // Check before locking too, so that the error identifies the owner even while that member is running.
             directory.Check(identity);
-            if (isInner)
+            if (isDefault)
                 return directory;
             directory._lock = DirectoryErrors.Lock(files);
             directory.Check(identity);
@@ -74,31 +74,31 @@ internal sealed class LogDirectory : IDisposable
 
     /// <summary>Returns the recorded log directory, for tools that are given only the data directory. Null means <c>wal</c>.</summary>
     /// <exception cref="RaftKvException">The data directory has been moved or copied since the log was last used.</exception>
-    public static string? Recorded(IStorageDirectory root, NodeIdentity identity)
+    public static string? RecordedPath(IStorageDirectory root, NodeIdentity identity)
     {
-        if (identity.Log is not { StoreIdentity: null } place)
+        if (identity.Log is not { StoreIdentity: null } location)
             return null;
-        using IStorageDirectory inner = root.OpenDirectory(InnerName);
-        using IStorageDirectory? files = OsDirectory.OpenExisting(place.Path);
+        using IStorageDirectory defaultFolder = root.OpenDirectory(DefaultFolderName);
+        using IStorageDirectory? files = OsDirectory.OpenExisting(location.Path);
         // An operator has moved the log back into the data directory.
-        if (LogOwner.Read(inner) is not null && (files is null || LogOwner.Read(files) is null))
+        if (LogOwner.Read(defaultFolder) is not null && (files is null || LogOwner.Read(files) is null))
             return null;
         // Refuse a copied or moved data directory, because operations on a copy must not touch the original's log.
         if (files is not null && LogOwner.Read(files) is { } owner && owner.Incarnation == identity.Incarnation && owner.DataDirectory != root.Path)
         {
-            throw DirectoryErrors.Wrong($"The log in {place.Path} was last used with {owner.DataDirectory}, "
+            throw DirectoryErrors.WrongDirectory($"The log in {location.Path} was last used with {owner.DataDirectory}, "
                 + $"which was then copied or moved to {root.Path}. Specify the log directory that belongs to {root.Path}.");
         }
-        return place.Path;
+        return location.Path;
     }
 
     /// <summary>Deletes the log in <c>wal</c> after it has been copied to its new location.</summary>
-    public static void DeleteInner(IStorageDirectory root)
+    public static void DeleteDefaultLog(IStorageDirectory root)
     {
-        using IStorageDirectory inner = root.OpenDirectory(InnerName);
+        using IStorageDirectory defaultFolder = root.OpenDirectory(DefaultFolderName);
         // If the folder has an owner file, it is a link to the log directory itself, and must not be deleted.
-        if (LogOwner.Read(inner) is null)
-            DeleteLog(inner);
+        if (LogOwner.Read(defaultFolder) is null)
+            DeleteLog(defaultFolder);
     }
 
     /// <summary>The names of a log's files, including quarantined (renamed) ones.</summary>
@@ -111,16 +111,16 @@ internal sealed class LogDirectory : IDisposable
     public void Claim(NodeIdentity identity, WalOptions options)
     {
         LogOwner owner = new(identity.Incarnation, _root.Path, IsFinal: true);
-        if (!_isInner && identity.Log is null)
+        if (!_isDefault && identity.Log is null)
         {
             (owner with { IsFinal = false }).Write(Files);
-            Fill(options);
+            CopyOrCreateLog(options);
         }
-        NodeIdentity claimed = identity with { Log = _isInner ? null : new LogLocation(Files.Path) };
+        NodeIdentity claimed = identity with { Log = _isDefault ? null : new LogLocation(Files.Path) };
         if (claimed != identity)
             IdentityFile.Replace(_root, claimed);
         LogOwner? found = LogOwner.Read(Files);
-        if (_isInner)
+        if (_isDefault)
         {
             if (found is not null)
                 LogOwner.Delete(Files);
@@ -128,7 +128,7 @@ internal sealed class LogDirectory : IDisposable
         }
         if (found != owner)
             owner.Write(Files);
-        DeleteInner(_root);
+        DeleteDefaultLog(_root);
     }
 
     public void Dispose()
@@ -169,41 +169,42 @@ internal sealed class LogDirectory : IDisposable
         {
             if (owner.DataDirectory == _root.Path && identity is { Log: null })
             {
-                throw DirectoryErrors.Wrong(
+                throw DirectoryErrors.WrongDirectory(
                     $"The log directory {Files.Path} belongs to the data that was in {_root.Path} before it was replaced, for example by a restore. "
                     + $"Put that data back; or, to continue with the current data, empty {Files.Path}.");
             }
             string remedy = identity switch
             {
                 null => $"{_root.Path} is empty: mount its disk, or give this member another log directory.",
-                { Log: { } own } => $"The log of the member in {_root.Path} was last in {own.Path}.",
+                { Log: { } recorded } => $"The log of the member in {_root.Path} was last in {recorded.Path}.",
                 _ => $"Give the member in {_root.Path} another log directory.",
             };
             if (identity?.Log is null)
                 remedy += $" If the data that belongs to that log is lost permanently, empty {Files.Path}.";
-            throw DirectoryErrors.Wrong(
+            throw DirectoryErrors.WrongDirectory(
                 $"The log directory {Files.Path} belongs to another data directory, which was last at {owner.DataDirectory}. {remedy}");
         }
-        bool holdsLog = LogFiles(Files).Length > 0;
-        if (identity?.Log is { } place && (owner is null || !holdsLog))
+        bool hasLog = LogFiles(Files).Length > 0;
+        if (identity?.Log is { } location && (owner is null || !hasLog))
         {
-            string finding = holdsLog ? $"the log in {Files.Path} lacks the file that names its owner" : $"{Files.Path} holds no log";
-            throw DirectoryErrors.LogMissing(_root, place, finding);
+            string finding = hasLog ? $"the log in {Files.Path} lacks the file that names its owner" : $"{Files.Path} holds no log";
+            throw DirectoryErrors.LogMissing(_root, location, finding);
         }
-        if (identity?.Log is null && !_isInner && (owner is null ? holdsLog : owner.IsFinal))
+        if (identity?.Log is null && !_isDefault && (owner is null ? hasLog : owner.IsFinal))
         {
-            throw DirectoryErrors.Wrong($"The log directory {Files.Path} holds a log that {_root.Path} does not own. Specify an empty log directory. "
-                + $"Any log in {Path.Combine(_root.Path, InnerName)} is then moved there.");
+            throw DirectoryErrors.WrongDirectory(
+                $"The log directory {Files.Path} holds a log that {_root.Path} does not own. Specify an empty log directory. "
+                + $"Any log in {Path.Combine(_root.Path, DefaultFolderName)} is then moved there.");
         }
     }
 
-    private void Fill(WalOptions options)
+    private void CopyOrCreateLog(WalOptions options)
     {
         DeleteLog(Files);
-        using IStorageDirectory inner = _root.OpenDirectory(InnerName);
-        string[] names = LogFiles(inner);
+        using IStorageDirectory defaultFolder = _root.OpenDirectory(DefaultFolderName);
+        string[] names = LogFiles(defaultFolder);
         foreach (string name in names)
-            Copy(inner, Files, name);
+            Copy(defaultFolder, Files, name);
         if (names.Length == 0)
             WriteAheadLog.Open(Files, options).Dispose();
         Files.Flush();

@@ -42,7 +42,7 @@ public static class MachineFiles
         {
             store.Replacement.Distrust();
             using (IStorageDirectory files = directory())
-                SetAside(files);
+                Quarantine(files);
             setAside(damage);
             return Open(directory(), open);
         }
@@ -63,7 +63,7 @@ public static class MachineFiles
         }
     }
 
-    private static void SetAside(IStorageDirectory files)
+    private static void Quarantine(IStorageDirectory files)
     {
         foreach (string name in files.List().Where(name => !name.EndsWith(AsideSuffix, StringComparison.Ordinal)))
             files.Rename(name, name + AsideSuffix);

@@ -15,5 +15,5 @@ internal sealed record NodeIdentity(string ClusterId, NodeId NodeId, ulong Incar
 
     /// <summary>Returns the incarnation that Raft messages carry. It changes if either the directory or its log is lost and recreated.</summary>
     /// <param name="log">The log's own identity.</param>
-    public long WithLog(long log) => (long)Incarnation == log ? log : (long)Incarnation ^ log;
+    public long IncarnationWithLog(long log) => (long)Incarnation == log ? log : (long)Incarnation ^ log;
 }

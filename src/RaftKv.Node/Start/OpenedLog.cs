@@ -12,7 +12,7 @@ namespace RaftKv.Node.Persistence;
 public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unreadable)
 {
     private const string Suffix = ".wal";
-    private const string AsideSuffix = ".wal.damaged";
+    private const string QuarantineSuffix = ".wal.damaged";
 
     /// <summary>
     /// Opens a log with all intact records, and marks the groups that may have lost data. If the log's end cannot be determined, its files are
@@ -32,13 +32,13 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         {
             log = WriteAheadLog.Open(directory, options);
         }
-        catch (StorageCorruptException met) when (others >= 2)
+        catch (StorageCorruptException corruption) when (others >= 2)
         {
-            SetAside(directory);
-            unreadable = met;
+            Quarantine(directory);
+            unreadable = corruption;
             log = WriteAheadLog.Open(directory, options);
         }
-        return Begin(log, unreadable, number, () => directory.List().Any(name => name.Contains(AsideSuffix, StringComparison.Ordinal)));
+        return Begin(log, unreadable, number, () => directory.List().Any(name => name.Contains(QuarantineSuffix, StringComparison.Ordinal)));
     }
 
     /// <summary>
@@ -61,11 +61,11 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         return Begin(log, null, number, () => false);
     }
 
-    private static OpenedLog Begin(WriteAheadLog log, StorageCorruptException? unreadable, long number, Func<bool> hasSetAside)
+    private static OpenedLog Begin(WriteAheadLog log, StorageCorruptException? unreadable, long number, Func<bool> hasQuarantinedFiles)
     {
         try
         {
-            DamageRecords.Write(log, number, hasSetAside());
+            DamageRecords.Write(log, number, hasQuarantinedFiles());
             GroupNumbers.ReleaseAbandoned(log);
             return new OpenedLog(log, unreadable);
         }
@@ -77,14 +77,14 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
     }
 
     // Rename the newest file first. After a crash, the remaining files are then an incomplete log, and are renamed at the next start.
-    private static void SetAside(IStorageDirectory directory)
+    private static void Quarantine(IStorageDirectory directory)
     {
         foreach (string name in directory.List().Where(name => name.EndsWith(Suffix, StringComparison.Ordinal)).Reverse())
         {
-            string aside = name[..^Suffix.Length] + AsideSuffix;
-            while (directory.Exists(aside))
-                aside += "+";
-            directory.RenameNew(name, aside);
+            string newName = name[..^Suffix.Length] + QuarantineSuffix;
+            while (directory.Exists(newName))
+                newName += "+";
+            directory.RenameNew(name, newName);
             directory.Flush();
         }
     }

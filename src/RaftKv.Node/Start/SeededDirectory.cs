@@ -15,16 +15,16 @@ namespace RaftKv.Node.Start;
 internal static class SeededDirectory
 {
     // Marks a directory without an identity as the remains of an interrupted call. It lists the groups that may have files, one ID per line.
-    private const string MarkName = DirectoryEntries.BootstrapMark;
+    private const string MarkerName = DirectoryEntries.BootstrapMark;
 
-    private static readonly string[] Harmless = [DirectoryEntries.Lock, MarkName, IdentityFile.TemporaryName];
+    private static readonly string[] IgnoredFiles = [DirectoryEntries.Lock, MarkerName, IdentityFile.TemporaryName];
 
     /// <summary>Creates the directory's content.</summary>
     /// <param name="directory">The directory, locked.</param>
     /// <param name="options">The options of the member that will own it.</param>
     /// <param name="groups">The initial groups, without duplicates.</param>
     /// <exception cref="RaftKvException">The directory contains something that must not be overwritten.</exception>
-    public static void Make(DataDirectory directory, RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
+    public static void Create(DataDirectory directory, RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
     {
         IStorageDirectory root = directory.Root;
         if (IdentityFile.Read(root) is { } found)
@@ -35,8 +35,8 @@ internal static class SeededDirectory
         ];
         directory.FindLog(options);
         // The log is created here and moved afterwards, so that an interrupted call leaves nothing elsewhere.
-        using IStorageDirectory files = root.OpenDirectory(LogDirectory.InnerName);
-        ClearWay(directory, files, groups);
+        using IStorageDirectory files = root.OpenDirectory(LogDirectory.DefaultFolderName);
+        PrepareDirectory(directory, files, groups);
         using (WriteAheadLog log = WriteAheadLog.Open(files, new WalOptions()))
         {
             foreach ((FoundedGroup group, Configuration configuration) in groups.Zip(configurations))
@@ -45,50 +45,50 @@ internal static class SeededDirectory
                 NewClusterLog start = new EntryStore(log, group.Group, configuration).NewClusterLog;
                 start.BeginAfter(group.PlaceState(state));
                 if (group.Follows?.Invoke() is { } former)
-                    start.GoOn(former);
+                    start.AppendFormerLog(former);
             }
         }
-        NodeIdentity identity = directory.Claim(options);
-        root.Delete(MarkName);
+        NodeIdentity identity = directory.GetOrCreateIdentity(options);
+        root.Delete(MarkerName);
         root.Flush();
-        directory.PlaceLog(identity, new WalOptions());
+        directory.RelocateLog(identity, new WalOptions());
     }
 
     /// <summary>Rejects a directory whose creation failed or was interrupted, because a member would start there without its state.</summary>
     /// <exception cref="RaftKvException">The directory is unfinished.</exception>
     public static void RequireFinished(IStorageDirectory root)
     {
-        if (root.Exists(MarkName) && !root.Exists(IdentityFile.Name))
+        if (root.Exists(MarkerName) && !root.Exists(IdentityFile.Name))
             throw Occupied($"A restore into {root.Path} has failed or was interrupted. Repeat it, or delete the directory to start empty.");
     }
 
     // Deletes only what an interrupted call has left, and writes the marker for this call.
-    private static void ClearWay(DataDirectory directory, IStorageDirectory files, IReadOnlyCollection<FoundedGroup> groups)
+    private static void PrepareDirectory(DataDirectory directory, IStorageDirectory files, IReadOnlyCollection<FoundedGroup> groups)
     {
         IStorageDirectory root = directory.Root;
-        if (root.Exists(MarkName))
+        if (root.Exists(MarkerName))
         {
-            DataDirectory.Empty(files);
-            foreach (GroupId group in Marked(root))
+            DataDirectory.Clear(files);
+            foreach (GroupId group in ReadMarkedGroups(root))
                 directory.DeleteStore(group);
-            root.Delete(MarkName);
+            root.Delete(MarkerName);
         }
-        if (root.List().Except(Harmless).Any() || files.List().Count > 0 || groups.Any(group => directory.HoldsStore(group.Group)))
+        if (root.List().Except(IgnoredFiles).Any() || files.List().Count > 0 || groups.Any(group => directory.HasStore(group.Group)))
             throw Occupied($"The directory {root.Path} is not empty.");
-        using (IStorageFile mark = root.Create(MarkName))
+        using (IStorageFile marker = root.Create(MarkerName))
         {
-            mark.Write(0, Encoding.ASCII.GetBytes(string.Concat(groups.Select(group => $"{group.Group}\n"))));
-            mark.Flush();
+            marker.Write(0, Encoding.ASCII.GetBytes(string.Concat(groups.Select(group => $"{group.Group}\n"))));
+            marker.Flush();
         }
         root.Flush();
     }
 
     // No state is placed before the marker is durable, so an incomplete last line can be ignored.
-    private static IEnumerable<GroupId> Marked(IStorageDirectory root)
+    private static IEnumerable<GroupId> ReadMarkedGroups(IStorageDirectory root)
     {
-        using IStorageFile mark = root.Open(MarkName);
-        byte[] bytes = new byte[mark.Length];
-        mark.ReadExactly(0, bytes);
+        using IStorageFile marker = root.Open(MarkerName);
+        byte[] bytes = new byte[marker.Length];
+        marker.ReadExactly(0, bytes);
         foreach (string line in Encoding.ASCII.GetString(bytes).Split('\n')[..^1])
         {
             if (long.TryParse(line, NumberStyles.None, CultureInfo.InvariantCulture, out long group))

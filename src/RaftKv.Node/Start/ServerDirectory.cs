@@ -7,14 +7,14 @@ internal static class ServerDirectory
     private const string ServerIdentity = "raftkv-member.json";
 
     /// <exception cref="RaftKvException">The directory has such data and no node identity. Nothing in it was changed.</exception>
-    public static void Refuse(string path)
+    public static void ThrowIfServerData(string path)
     {
-        if (!Directory.Exists(path) || Holds(path, IdentityFile.Name))
+        if (!Directory.Exists(path) || HasFile(path, IdentityFile.Name))
             return;
-        bool isServers = HoldsEtcd(path) || Holds(path, "member", "raftkv", ServerIdentity)
-            || (Holds(path, ServerIdentity) && Holds(path, "raftkv", IdentityFile.Name));
+        bool hasServerData = HasEtcdData(path) || HasFile(path, "member", "raftkv", ServerIdentity)
+            || (HasFile(path, ServerIdentity) && HasFile(path, "raftkv", IdentityFile.Name));
         // Check the subdirectories too, because a restore for several members writes one for each member.
-        if (!isServers && !Directory.EnumerateDirectories(path, "*", new EnumerationOptions()).Take(FoldersMax).Any(HoldsEtcd))
+        if (!hasServerData && !Directory.EnumerateDirectories(path, "*", new EnumerationOptions()).Take(FoldersMax).Any(HasEtcdData))
             return;
         throw new RaftKvException(
             $"The directory {path} holds the data of raftkv serve or of etcd, which an application cannot open. Use an empty directory, or create "
@@ -22,7 +22,7 @@ internal static class ServerDirectory
         { Error = RaftKvError.WrongDirectory };
     }
 
-    private static bool HoldsEtcd(string folder) => Holds(folder, "member", "snap", "db");
+    private static bool HasEtcdData(string folder) => HasFile(folder, "member", "snap", "db");
 
-    private static bool Holds(string folder, params string[] file) => File.Exists(Path.Combine([folder, .. file]));
+    private static bool HasFile(string folder, params string[] file) => File.Exists(Path.Combine([folder, .. file]));
 }

@@ -11,9 +11,9 @@ internal sealed class CommitTimer(NodeMetrics metrics)
     private readonly Queue<Batch> _batches = new();
 
     /// <summary>Called when a batch is queued for the disk.</summary>
-    public void Handed(Ready ready)
+    public void Queued(Ready ready)
     {
-        if (ready.Persist is not { Entries.Length: > 0 } persist || !metrics.WantsCommits || _batches.Count == BatchesMax)
+        if (ready.Persist is not { Entries.Length: > 0 } persist || !metrics.MeasuresCommits || _batches.Count == BatchesMax)
             return;
         _batches.Enqueue(new Batch(persist.Entries.Span[^1].Index, metrics.Start()));
     }

@@ -9,7 +9,7 @@ internal static class NodeActivities
     public static ActivitySource Source { get; } = new(NodeMetrics.Name);
 
     /// <summary>Whether there is a listener, and the request is not a background call of the library.</summary>
-    public static bool Wanted => Source.HasListeners() && !BackgroundTrace.IsSuppressed;
+    public static bool IsEnabled => Source.HasListeners() && !BackgroundTrace.IsSuppressed;
 
     /// <summary>Runs a request inside an activity, and records any error.</summary>
     public static async ValueTask<T> TraceAsync<T>(string name, NodeId node, GroupId group, Func<ValueTask<T>> request)
@@ -44,6 +44,6 @@ internal static class NodeActivities
     private static Activity? Begin(string name, NodeId node, GroupId group) =>
         Source.StartActivity(name)?.SetTag("raftkv.node", node.Value).SetTag("raftkv.group", group.Value);
 
-    private static void Fail(Activity? activity, RaftKvException met) =>
-        activity?.SetStatus(ActivityStatusCode.Error, met.Message).SetTag("raftkv.error", met.Error.ToString());
+    private static void Fail(Activity? activity, RaftKvException error) =>
+        activity?.SetStatus(ActivityStatusCode.Error, error.Message).SetTag("raftkv.error", error.Error.ToString());
 }

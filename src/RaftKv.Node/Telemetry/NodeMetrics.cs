@@ -25,7 +25,7 @@ internal sealed class NodeMetrics : IDisposable
     private readonly Counter<long> _faults;
     private readonly Counter<long> _dropped;
     private readonly Counter<long> _connectionsRefused;
-    private readonly Counter<long> _mended;
+    private readonly Counter<long> _repaired;
     private readonly Counter<long> _attested;
     private readonly Counter<long> _rebuilt;
     private readonly Counter<long> _fetched;
@@ -57,7 +57,7 @@ internal sealed class NodeMetrics : IDisposable
         _faults = _meter.CreateCounter<long>("raftkv.faults", "{fault}");
         _dropped = _meter.CreateCounter<long>("raftkv.peer.drops", "{event}");
         _connectionsRefused = _meter.CreateCounter<long>("raftkv.connection.refusals", "{connection}");
-        _mended = _meter.CreateCounter<long>("raftkv.log.mended", "{entry}");
+        _repaired = _meter.CreateCounter<long>("raftkv.log.mended", "{entry}");
         _attested = _meter.CreateCounter<long>("raftkv.state.attested", "{slice}");
         _rebuilt = _meter.CreateCounter<long>("raftkv.state.rebuilt", "{rebuild}");
         _fetched = _meter.CreateCounter<long>("raftkv.state.fetched", "{transfer}");
@@ -76,7 +76,7 @@ internal sealed class NodeMetrics : IDisposable
     public RecentFlushes Flushes { get; }
 
     /// <summary>Whether the commit latency has a listener.</summary>
-    public bool WantsCommits => _commitSeconds.Enabled;
+    public bool MeasuresCommits => _commitSeconds.Enabled;
 
     /// <summary>Returns a timestamp to pass back when the operation ends.</summary>
     public long Start() => _time.GetTimestamp();
@@ -90,43 +90,43 @@ internal sealed class NodeMetrics : IDisposable
         _meter.CreateObservableGauge("raftkv.log.full", () => host.IsLogFull ? 1 : 0, "{log}");
         _meter.CreateObservableGauge("raftkv.memory.limit", () => MemoryOf(host, static part => part.BytesMax), "By");
         _meter.CreateObservableGauge("raftkv.memory.used", () => MemoryOf(host, static part => part.Used), "By");
-        Each("raftkv.role", "{role}", host, group => (long)group.Status.Raft.Role);
-        Each("raftkv.ready", "{group}", host, group => group.Status.IsReady ? 1 : 0);
-        Each("raftkv.failures.tolerated", "{member}", host, group => group.Status.Health?.FailuresTolerated);
-        Each("raftkv.members.voters", "{member}", host, group => group.Status.Raft.Configuration.Voters.Length);
-        Each("raftkv.members.learners", "{member}", host, group => group.Status.Raft.Configuration.Learners.Length);
-        Each("raftkv.members.absent", "{member}", host, group => group.Status.Health?.Absent.Count);
-        Each("raftkv.term", "{term}", host, group => group.Status.Raft.Term.Value);
-        Each("raftkv.commit.index", "{entry}", host, group => group.Status.Raft.Commit.Value);
-        Each("raftkv.applied.index", "{entry}", host, group => group.Status.Applied.Value);
-        Each("raftkv.apply.lag", "{entry}", host, group => group.Status.Raft.Commit.Value - group.Status.Applied.Value);
-        Each("raftkv.format.library", "{format}", host, group => group.Status.ActiveFormat.Library);
-        Each("raftkv.format.machine", "{format}", host, group => group.Status.ActiveFormat.Machine);
-        Each("raftkv.log.length", "{entry}", host,
+        AddGroupGauge("raftkv.role", "{role}", host, group => (long)group.Status.Raft.Role);
+        AddGroupGauge("raftkv.ready", "{group}", host, group => group.Status.IsReady ? 1 : 0);
+        AddGroupGauge("raftkv.failures.tolerated", "{member}", host, group => group.Status.Health?.FailuresTolerated);
+        AddGroupGauge("raftkv.members.voters", "{member}", host, group => group.Status.Raft.Configuration.Voters.Length);
+        AddGroupGauge("raftkv.members.learners", "{member}", host, group => group.Status.Raft.Configuration.Learners.Length);
+        AddGroupGauge("raftkv.members.absent", "{member}", host, group => group.Status.Health?.Absent.Count);
+        AddGroupGauge("raftkv.term", "{term}", host, group => group.Status.Raft.Term.Value);
+        AddGroupGauge("raftkv.commit.index", "{entry}", host, group => group.Status.Raft.Commit.Value);
+        AddGroupGauge("raftkv.applied.index", "{entry}", host, group => group.Status.Applied.Value);
+        AddGroupGauge("raftkv.apply.lag", "{entry}", host, group => group.Status.Raft.Commit.Value - group.Status.Applied.Value);
+        AddGroupGauge("raftkv.format.library", "{format}", host, group => group.Status.ActiveFormat.Library);
+        AddGroupGauge("raftkv.format.machine", "{format}", host, group => group.Status.ActiveFormat.Machine);
+        AddGroupGauge("raftkv.log.length", "{entry}", host,
             group => group.Status.Raft.Last.Index.Value - group.Status.Raft.Base.Index.Value);
-        Each("raftkv.log.repairing", "{group}", host, group => group.Status.IsRepairing ? 1 : 0);
-        Each("raftkv.disk.short", "{group}", host, group => group.IsShortOfRoom ? 1 : 0);
-        Each("raftkv.state.rebuilding", "{group}", host, group => group.Status.IsRebuilding ? 1 : 0);
-        Each("raftkv.proposals.pending", "{proposal}", host, group => group.Status.PendingProposals);
-        Each("raftkv.reads.pending", "{read}", host, group => group.Status.PendingReads);
-        Each("raftkv.apply.queue", "{page}", host, group => group.WaitingToApply);
+        AddGroupGauge("raftkv.log.repairing", "{group}", host, group => group.Status.IsRepairing ? 1 : 0);
+        AddGroupGauge("raftkv.disk.short", "{group}", host, group => group.IsShortOfSpace ? 1 : 0);
+        AddGroupGauge("raftkv.state.rebuilding", "{group}", host, group => group.Status.IsRebuilding ? 1 : 0);
+        AddGroupGauge("raftkv.proposals.pending", "{proposal}", host, group => group.Status.PendingProposals);
+        AddGroupGauge("raftkv.reads.pending", "{read}", host, group => group.Status.PendingReads);
+        AddGroupGauge("raftkv.apply.queue", "{page}", host, group => group.WaitingToApply);
         _meter.CreateObservableGauge("raftkv.peer.lag", () => host.Groups.SelectMany(PeerLags), "{entry}");
     }
 
-    public void Decided() => _decisions.Add(1);
+    public void MembershipDecided() => _decisions.Add(1);
 
     public void ProposalEnded(string outcome, long start)
     {
         KeyValuePair<string, object?> tag = new("raftkv.outcome", outcome);
         _proposals.Add(1, tag);
-        _proposalSeconds.Record(Since(start), tag);
+        _proposalSeconds.Record(SecondsSince(start), tag);
     }
 
     public void ReadEnded(string outcome, long start)
     {
         KeyValuePair<string, object?> tag = new("raftkv.outcome", outcome);
         _reads.Add(1, tag);
-        _readSeconds.Record(Since(start), tag);
+        _readSeconds.Record(SecondsSince(start), tag);
     }
 
     /// <summary>Counts a request that was rejected before it began.</summary>
@@ -142,7 +142,7 @@ internal sealed class NodeMetrics : IDisposable
 
     public void ConnectionRefused() => _connectionsRefused.Add(1);
 
-    public void Mended(int entries) => _mended.Add(entries);
+    public void Repaired(int entries) => _repaired.Add(entries);
 
     /// <summary>A slice of the state was compared.</summary>
     public void Attested(string outcome) => _attested.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
@@ -155,19 +155,19 @@ internal sealed class NodeMetrics : IDisposable
 
     public void Received(NodeId peer, long bytes) => _received.Add(bytes, new KeyValuePair<string, object?>("raftkv.peer", peer.Value));
 
-    public void Committed(long start) => _commitSeconds.Record(Since(start));
+    public void Committed(long start) => _commitSeconds.Record(SecondsSince(start));
 
     public void Applied(int entries, long start)
     {
         _applyCommands.Record(entries);
-        _applySeconds.Record(Since(start));
+        _applySeconds.Record(SecondsSince(start));
     }
 
     public void Written(long bytes, long start)
     {
         Flushes.Add(start);
         _logBytes.Record(bytes);
-        _logSeconds.Record(Since(start));
+        _logSeconds.Record(SecondsSince(start));
     }
 
     public void Dispose() => _meter.Dispose();
@@ -188,11 +188,11 @@ internal sealed class NodeMetrics : IDisposable
     }
 
     // A null value produces no measurement.
-    private void Each(string name, string unit, IObservedHost host, Func<IObservedGroup, long?> value) => _meter.CreateObservableGauge(
+    private void AddGroupGauge(string name, string unit, IObservedHost host, Func<IObservedGroup, long?> value) => _meter.CreateObservableGauge(
         name,
-        () => host.Groups.Select(group => (group.Id, Value: value(group))).Where(known => known.Value is not null)
-            .Select(known => new Measurement<long>(known.Value!.Value, new KeyValuePair<string, object?>("raftkv.group", known.Id.Value))),
+        () => host.Groups.Select(group => (group.Id, Value: value(group))).Where(sample => sample.Value is not null)
+            .Select(sample => new Measurement<long>(sample.Value!.Value, new KeyValuePair<string, object?>("raftkv.group", sample.Id.Value))),
         unit);
 
-    private double Since(long start) => _time.GetElapsedTime(start).TotalSeconds;
+    private double SecondsSince(long start) => _time.GetElapsedTime(start).TotalSeconds;
 }

@@ -8,7 +8,7 @@ internal sealed class SlowFlushWarning(ILogger logger, NodeId self, TimeProvider
 {
     // The threshold of etcd's "slow fdatasync" warning.
     private static readonly TimeSpan Threshold = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromSeconds(30);
 
     private long _beganAt;
     private long? _warnedAt;
@@ -17,10 +17,10 @@ internal sealed class SlowFlushWarning(ILogger logger, NodeId self, TimeProvider
 
     public void Flushed()
     {
-        TimeSpan took = time.GetElapsedTime(_beganAt);
-        if (took < Threshold || (_warnedAt is { } at && time.GetElapsedTime(at) < Pause))
+        TimeSpan elapsed = time.GetElapsedTime(_beganAt);
+        if (elapsed < Threshold || (_warnedAt is { } at && time.GetElapsedTime(at) < WarningInterval))
             return;
         _warnedAt = time.GetTimestamp();
-        NodeLog.SlowFlush(logger, self, (long)took.TotalMilliseconds);
+        NodeLog.SlowFlush(logger, self, (long)elapsed.TotalMilliseconds);
     }
 }

@@ -9,17 +9,17 @@ namespace RaftKv;
 internal static class AsTaskContinuation
 {
     /// <summary>For value tasks without a result.</summary>
-    public static Action<object?>? Action { get; } = Probe.Ask();
+    public static Action<object?>? Action { get; } = Probe.Capture();
 
     private sealed class Probe : IValueTaskSource
     {
-        private Action<object?>? _heard;
+        private Action<object?>? _captured;
 
-        public static Action<object?>? Ask()
+        public static Action<object?>? Capture()
         {
             Probe probe = new();
             _ = new ValueTask(probe, 0).AsTask();
-            return probe._heard;
+            return probe._captured;
         }
 
         public void GetResult(short token) =>
@@ -28,19 +28,19 @@ internal static class AsTaskContinuation
         public ValueTaskSourceStatus GetStatus(short token) => ValueTaskSourceStatus.Pending;
 
         public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
-            _heard = continuation;
+            _captured = continuation;
     }
 
     /// <summary>For value tasks with a result.</summary>
     internal sealed class OfValue<T> : IValueTaskSource<T>
     {
-        private Action<object?>? _heard;
+        private Action<object?>? _captured;
 
         private OfValue()
         {
         }
 
-        public static Action<object?>? Action { get; } = Ask();
+        public static Action<object?>? Action { get; } = Capture();
 
         public T GetResult(short token) =>
             throw new InvalidOperationException("GetResult was called on a placeholder ValueTask that never completes.");
@@ -48,13 +48,13 @@ internal static class AsTaskContinuation
         public ValueTaskSourceStatus GetStatus(short token) => ValueTaskSourceStatus.Pending;
 
         public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
-            _heard = continuation;
+            _captured = continuation;
 
-        private static Action<object?>? Ask()
+        private static Action<object?>? Capture()
         {
             OfValue<T> probe = new();
             _ = new ValueTask<T>(probe, 0).AsTask();
-            return probe._heard;
+            return probe._captured;
         }
     }
 }

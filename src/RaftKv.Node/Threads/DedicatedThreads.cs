@@ -30,15 +30,15 @@ internal sealed class DedicatedThreads(TimeProvider time)
     public InPlaceAwait.Awaitable<T> Wait<T>(ValueTask<T> request) => Wait(AwaitAsync(request));
 
     /// <summary>Delays the job's thread.</summary>
-    public InPlaceAwait.Awaitable Pause(TimeSpan length, CancellationToken cancellationToken) => Wait(Delay(length), cancellationToken);
+    public InPlaceAwait.Awaitable Pause(TimeSpan duration, CancellationToken cancellationToken) => Wait(Delay(duration), cancellationToken);
 
     /// <summary>Sleeps, for callers that cannot await.</summary>
-    public void Rest(TimeSpan length, CancellationToken cancellationToken) => Scheduler.Block(Delay(length), cancellationToken);
+    public void Sleep(TimeSpan duration, CancellationToken cancellationToken) => Scheduler.Block(Delay(duration), cancellationToken);
 
     private static async Task AwaitAsync(ValueTask request) => await request.InPlace();
 
     private static async Task<T> AwaitAsync<T>(ValueTask<T> request) => await request.InPlace();
 
     // Uses the scheduler's clock. The member's clock may be a fake that an application's test never advances.
-    private Task Delay(TimeSpan length) => Task.Delay(length, Scheduler, CancellationToken.None);
+    private Task Delay(TimeSpan duration) => Task.Delay(duration, Scheduler, CancellationToken.None);
 }

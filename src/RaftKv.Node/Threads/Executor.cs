@@ -4,48 +4,48 @@ namespace RaftKv.Node.Threads;
 
 /// <summary>Runs jobs that may block, apart from the process's thread pool.</summary>
 /// <remarks>
-/// A work queue schedules itself at most once at a time. Any other source of jobs must limit its backlog by checking <see cref="Waiting"/>.
+/// A work queue schedules itself at most once at a time. Any other source of jobs must limit its backlog by checking <see cref="QueueLength"/>.
 /// </remarks>
 internal abstract class Executor
 {
     /// <summary>Creates an executor.</summary>
-    /// <param name="isHome">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this executor.</param>
-    protected Executor(bool isHome) => Home = isHome ? new HomeContext(this) : null;
+    /// <param name="hasContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this executor.</param>
+    protected Executor(bool hasContext) => SyncContext = hasContext ? new ExecutorContext(this) : null;
 
     /// <summary>The approximate number of jobs that wait to run.</summary>
-    public abstract int Waiting { get; }
+    public abstract int QueueLength { get; }
 
     /// <summary>The synchronization context that jobs must run in, or null if this executor does not provide one.</summary>
-    protected SynchronizationContext? Home { get; }
+    protected SynchronizationContext? SyncContext { get; }
 
     public void Add(IPoolWork work) => Add(new Job(static work => ((IPoolWork)work!).Run(), work));
 
     public void Add(Action work) => Add(new Job(static work => ((Action)work!)(), work));
 
     /// <summary>Starts a job that resumes on this executor after each <c>await</c>, and completes with it.</summary>
-    public Task RunAsync(Func<Task> begin) => RunAsync(async () =>
+    public Task RunAsync(Func<Task> job) => RunAsync(async () =>
     {
-        await begin().ConfigureAwait(true);
+        await job().ConfigureAwait(true);
         return true;
     });
 
     /// <inheritdoc cref="RunAsync"/>
-    public Task<T> RunAsync<T>(Func<Task<T>> begin)
+    public Task<T> RunAsync<T>(Func<Task<T>> job)
     {
-        Invariant.Check(Home is not null);
-        TaskCompletionSource<T> over = new();
-        Add(() => _ = FollowAsync(begin, over));
-        return over.Task;
+        Invariant.Check(SyncContext is not null);
+        TaskCompletionSource<T> completion = new();
+        Add(() => _ = RunAndCompleteAsync(job, completion));
+        return completion.Task;
     }
 
     /// <summary>Pauses a job without holding a thread. If it is awaited in place (see InPlaceAwait), the job resumes on this executor.</summary>
-    /// <param name="length">How long to pause.</param>
+    /// <param name="duration">How long to pause.</param>
     /// <param name="time">The clock.</param>
     /// <param name="stopping">Ends the pause early, without an exception.</param>
-    public async ValueTask PauseAsync(TimeSpan length, TimeProvider time, CancellationToken stopping)
+    public async ValueTask PauseAsync(TimeSpan duration, TimeProvider time, CancellationToken stopping)
     {
-        await Pause.ForAsync(length, time, stopping).InPlace();
-        await new Resumption(this);
+        await Pause.ForAsync(duration, time, stopping).InPlace();
+        await new ResumeAwaiter(this);
     }
 
     /// <summary>
@@ -54,22 +54,22 @@ internal abstract class Executor
     public virtual ValueTask WaitForFlushAsync() => ValueTask.CompletedTask;
 
     /// <summary>Called with every tick, so that the executor can add a thread if all of its threads are blocked.</summary>
-    public abstract void Relieve();
+    public abstract void AddThreadIfBlocked();
 
     /// <summary>Ends the threads once no job is left, and completes when they have ended.</summary>
     public abstract Task StopAsync();
 
     protected abstract void Add(Job job);
 
-    private static async Task FollowAsync<T>(Func<Task<T>> begin, TaskCompletionSource<T> over)
+    private static async Task RunAndCompleteAsync<T>(Func<Task<T>> job, TaskCompletionSource<T> completion)
     {
         try
         {
-            over.SetResult(await begin().ConfigureAwait(true));
+            completion.SetResult(await job().ConfigureAwait(true));
         }
         catch (Exception e)
         {
-            over.SetException(e);
+            completion.SetException(e);
         }
     }
 
@@ -78,11 +78,11 @@ internal abstract class Executor
         public void Run() => work(state);
     }
 
-    private readonly struct Resumption(Executor executor) : INotifyCompletion
+    private readonly struct ResumeAwaiter(Executor executor) : INotifyCompletion
     {
         public bool IsCompleted => false;
 
-        public Resumption GetAwaiter() => this;
+        public ResumeAwaiter GetAwaiter() => this;
 
         public void OnCompleted(Action continuation) => executor.Add(continuation);
 
@@ -92,8 +92,8 @@ internal abstract class Executor
         }
     }
 
-    // Like OwnThread, it keeps the application's continuations off the thread.
-    private sealed class HomeContext(Executor executor) : SynchronizationContext
+    // Like DedicatedThread, it keeps the application's continuations off the thread.
+    private sealed class ExecutorContext(Executor executor) : SynchronizationContext
     {
         public override void Post(SendOrPostCallback d, object? state) => executor.Add(new Job(d, state));
 

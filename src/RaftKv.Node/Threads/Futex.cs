@@ -9,20 +9,20 @@ internal static partial class Futex
     private const int WakePrivate = 129;
 
     // libc has no wrapper for futex, and the system call's number depends on the architecture.
-    private static readonly int _call = !OperatingSystem.IsLinux() ? 0 : RuntimeInformation.ProcessArchitecture switch
+    private static readonly int _syscallNumber = !OperatingSystem.IsLinux() ? 0 : RuntimeInformation.ProcessArchitecture switch
     {
         Architecture.X64 => 202,
         Architecture.Arm64 => 98,
         _ => 0,
     };
 
-    public static bool IsSupported => _call != 0;
+    public static bool IsSupported => _syscallNumber != 0;
 
     /// <summary>Sleeps until woken, unless the integer already differs from the expected value. May wake spuriously.</summary>
-    public static void Wait(ref int number, int expected) => _ = Call(_call, ref number, WaitPrivate, expected, 0);
+    public static void Wait(ref int number, int expected) => _ = Call(_syscallNumber, ref number, WaitPrivate, expected, 0);
 
     /// <summary>Wakes one thread that sleeps on the integer.</summary>
-    public static void Wake(ref int number) => _ = Call(_call, ref number, WakePrivate, 1, 0);
+    public static void Wake(ref int number) => _ = Call(_syscallNumber, ref number, WakePrivate, 1, 0);
 
     [LibraryImport("libc", EntryPoint = "syscall")]
     private static partial nint Call(nint call, ref int number, nint operation, nint value, nint timeout);

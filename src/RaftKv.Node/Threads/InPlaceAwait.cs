@@ -24,7 +24,7 @@ internal static class InPlaceAwait
     private static void Continue<TAwaiter>(in TAwaiter awaiter, Action continuation)
         where TAwaiter : struct, ICriticalNotifyCompletion
     {
-        SynchronizationContext? present = SynchronizationContext.Current;
+        SynchronizationContext? previous = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(InlineContext.Instance);
         try
         {
@@ -32,7 +32,7 @@ internal static class InPlaceAwait
         }
         finally
         {
-            SynchronizationContext.SetSynchronizationContext(present);
+            SynchronizationContext.SetSynchronizationContext(previous);
         }
     }
 

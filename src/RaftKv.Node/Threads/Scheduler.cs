@@ -17,15 +17,15 @@ internal abstract class Scheduler : TimeProvider
     public static Scheduler Of(TimeProvider time) => time switch
     {
         Scheduler scheduler => scheduler,
-        GuardedTime guarded => Of(guarded.Clock),
+        GuardedTimeProvider guarded => Of(guarded.Clock),
         _ => ThreadScheduler.Instance,
     };
 
     /// <summary>Creates the executor for one kind of a member's work.</summary>
     /// <param name="kind">The kind of work.</param>
     /// <param name="owner">The member, for the names of threads.</param>
-    /// <param name="failed">Receives what a job throws.</param>
-    public abstract Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed);
+    /// <param name="onError">Receives what a job throws.</param>
+    public abstract Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError);
 
     /// <summary>Starts a long job that may call <see cref="Block"/>.</summary>
     public abstract Task RunAsync(Func<Task> job);
@@ -43,6 +43,8 @@ internal abstract class Scheduler : TimeProvider
     /// <summary>Returns a random number that is unique in practice, for identities, sessions and seeds.</summary>
     public abstract long NextRandom();
 
-    /// <summary>Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="OwnThread"/>.</summary>
-    public OwnThread.Scope Enter() => new(Context);
+    /// <summary>
+    /// Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="DedicatedThread"/>.
+    /// </summary>
+    public DedicatedThread.Scope Enter() => new(Context);
 }

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 
 namespace RaftKv.Node.Threads;
 
-/// <summary>The scheduler of production: dedicated threads, <see cref="ThreadTime"/> and the operating system's random numbers.</summary>
+/// <summary>The scheduler of production: dedicated threads, <see cref="ThreadTimeProvider"/> and the operating system's random numbers.</summary>
 internal sealed class ThreadScheduler : Scheduler
 {
     private ThreadScheduler()
@@ -14,23 +14,23 @@ internal sealed class ThreadScheduler : Scheduler
 
     public override int Processors => Environment.ProcessorCount;
 
-    public override long TimestampFrequency => ThreadTime.Instance.TimestampFrequency;
+    public override long TimestampFrequency => ThreadTimeProvider.Instance.TimestampFrequency;
 
-    protected override SynchronizationContext Context => OwnThread.Mark;
+    protected override SynchronizationContext Context => DedicatedThread.Marker;
 
-    public override long GetTimestamp() => ThreadTime.Instance.GetTimestamp();
+    public override long GetTimestamp() => ThreadTimeProvider.Instance.GetTimestamp();
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-        ThreadTime.Instance.CreateTimer(callback, state, dueTime, period);
+        ThreadTimeProvider.Instance.CreateTimer(callback, state, dueTime, period);
 
     // The kind comes before the owner, because Linux shows only 15 characters of a thread's name.
-    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed) => new WorkerPool(
+    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) => new WorkerPool(
         $"RaftKv {kind.ToString().ToLowerInvariant()} {owner}",
         threadsMax: kind is ExecutorKind.Loop or ExecutorKind.Log ? 1 : Processors,
-        isHome: kind == ExecutorKind.Work)
+        hasContext: kind == ExecutorKind.Work)
     {
-        Failed = failed,
-        RelievesItself = kind is ExecutorKind.Apply or ExecutorKind.Checkpoint or ExecutorKind.Work,
+        OnError = onError,
+        DetectsStalls = kind is ExecutorKind.Apply or ExecutorKind.Checkpoint or ExecutorKind.Work,
     };
 
     public override Task RunAsync(Func<Task> job) =>

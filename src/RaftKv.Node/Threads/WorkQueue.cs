@@ -7,17 +7,17 @@ namespace RaftKv.Node.Threads;
 /// The work may pause (<see cref="Executor.PauseAsync"/>); later items wait for it. The first exception ends the queue permanently, and items that
 /// are queued afterwards are dropped.
 /// </remarks>
-internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work, Action<Exception> failed) : IPoolWork, IQuickWork
+internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work, Action<Exception> onError) : IPoolWork, IInlineWork
 {
     private readonly Lock _lock = new();
     private readonly TaskCompletionSource _ended = new();
     private List<T> _queued = [];
-    private List<T> _taken = [];
+    private List<T> _batch = [];
     private bool _scheduled;
     private bool _stopping;
 
     /// <summary>Creates a queue whose work never pauses.</summary>
-    public WorkQueue(Executor pool, Action<List<T>> work, Action<Exception> failed)
+    public WorkQueue(Executor pool, Action<List<T>> work, Action<Exception> onError)
         : this(
             pool,
             items =>
@@ -25,7 +25,7 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
                 work(items);
                 return ValueTask.CompletedTask;
             },
-            failed)
+            onError)
     {
     }
 
@@ -33,7 +33,7 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     public Task Ended => _ended.Task;
 
     /// <summary>The number of queued items.</summary>
-    public int Waiting
+    public int QueueLength
     {
         get
         {
@@ -45,10 +45,10 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     public void Add(T item)
     {
         if (Enqueue(item))
-            Begin();
+            Schedule();
     }
 
-    /// <summary>Queues an item without scheduling a thread. If it returns true, the caller must call <see cref="Begin"/>.</summary>
+    /// <summary>Queues an item without scheduling a thread. If it returns true, the caller must call <see cref="Schedule"/>.</summary>
     public bool Enqueue(T item)
     {
         lock (_lock)
@@ -63,10 +63,10 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     }
 
     /// <summary>Schedules the queue on its pool.</summary>
-    public void Begin() => pool.Add(this);
+    public void Schedule() => pool.Add(this);
 
     /// <summary>Processes the only queued item on the caller's thread. If more have been queued meanwhile, the pool processes them all.</summary>
-    public void RunHere() => _ = RunAsync(itemsMax: 1);
+    public void RunInline() => _ = RunAsync(itemsMax: 1);
 
     /// <summary>Rejects new items, and completes when the queued ones have been processed.</summary>
     public Task StopAsync()
@@ -88,13 +88,13 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
         lock (_lock)
         {
             if (_queued.Count <= itemsMax)
-                (_taken, _queued) = (_queued, _taken);
+                (_batch, _queued) = (_queued, _batch);
         }
         try
         {
-            if (_taken.Count > 0)
-                await work(_taken).InPlace();
-            _taken.Clear();
+            if (_batch.Count > 0)
+                await work(_batch).InPlace();
+            _batch.Clear();
             if (IsMoreQueued())
                 pool.Add(this);
         }
@@ -105,7 +105,7 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
                 _stopping = true;
                 _queued.Clear();
             }
-            Unhandled.Report(e, failed);
+            UnhandledErrors.Report(e, onError);
             _ended.TrySetResult();
         }
     }

@@ -5,42 +5,42 @@ namespace RaftKv.Node.Threads;
 /// one processor, or if the job's steps are slow.
 /// </summary>
 /// <param name="time">The clock for measuring work and pauses.</param>
-/// <param name="rest">Blocks for at least the given time.</param>
+/// <param name="sleep">Blocks for at least the given time.</param>
 /// <param name="processors">How many processors the process may use.</param>
-internal sealed class WorkThrottle(TimeProvider time, Action<TimeSpan> rest, int processors)
+internal sealed class WorkThrottle(TimeProvider time, Action<TimeSpan> sleep, int processors)
 {
     // A step writes at most a few MiB. A disk that is not saturated finishes it within this time.
     private static readonly TimeSpan QuickStep = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan RestMin = TimeSpan.FromMilliseconds(1);
-    private static readonly TimeSpan RestMax = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan SleepMin = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan SleepMax = TimeSpan.FromMilliseconds(20);
 
     private long _steppedAt = time.GetTimestamp();
     private long _progressAt = time.GetTimestamp();
-    private TimeSpan _owed;
+    private TimeSpan _pendingSleep;
 
     /// <summary>The time since the last step or other progress.</summary>
-    public TimeSpan Stalled => TimeSpan.FromTicks(Math.Max(0, time.GetElapsedTime(Volatile.Read(ref _progressAt)).Ticks));
+    public TimeSpan TimeSinceProgress => TimeSpan.FromTicks(Math.Max(0, time.GetElapsedTime(Volatile.Read(ref _progressAt)).Ticks));
 
     /// <summary>Records progress without pausing. Any thread may call it.</summary>
     /// <param name="inTransit">For how long the progress is assumed to continue.</param>
-    public void Progress(TimeSpan inTransit = default) =>
+    public void RecordProgress(TimeSpan inTransit = default) =>
         Volatile.Write(ref _progressAt, time.GetTimestamp() + (long)(inTransit.TotalSeconds * time.TimestampFrequency));
 
     public void Step()
     {
         long now = time.GetTimestamp();
-        _owed += Limited(time.GetElapsedTime(_steppedAt, now) - (processors > 1 ? QuickStep : TimeSpan.Zero));
-        if (_owed >= RestMin)
+        _pendingSleep += Clamp(time.GetElapsedTime(_steppedAt, now) - (processors > 1 ? QuickStep : TimeSpan.Zero));
+        if (_pendingSleep >= SleepMin)
         {
             // Timers can be coarse (15.6 ms on Windows). Time that is overslept is deducted from the next pause.
-            rest(Limited(_owed));
-            long rested = time.GetTimestamp();
-            _owed = -Limited(time.GetElapsedTime(now, rested) - Limited(_owed));
-            now = rested;
+            sleep(Clamp(_pendingSleep));
+            long wokeAt = time.GetTimestamp();
+            _pendingSleep = -Clamp(time.GetElapsedTime(now, wokeAt) - Clamp(_pendingSleep));
+            now = wokeAt;
         }
         _steppedAt = now;
-        Progress();
+        RecordProgress();
     }
 
-    private static TimeSpan Limited(TimeSpan length) => TimeSpan.FromTicks(Math.Clamp(length.Ticks, 0, RestMax.Ticks));
+    private static TimeSpan Clamp(TimeSpan length) => TimeSpan.FromTicks(Math.Clamp(length.Ticks, 0, SleepMax.Ticks));
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Threads;
 internal sealed class WorkerPool : Executor
 {
     // How many extra threads may be started for stuck jobs before other jobs have to wait.
-    private const int StuckMax = 256;
+    private const int ExtraThreadsMax = 256;
 
     private static readonly TimeSpan StuckTime = TimeSpan.FromMilliseconds(1);
 
@@ -18,7 +18,7 @@ internal sealed class WorkerPool : Executor
     private readonly TaskCompletionSource _ended = new();
 
     // One signal per idle thread. It is set outside the lock, because the woken thread takes the lock next.
-    private readonly Stack<Signal> _idle = new();
+    private readonly Stack<AutoResetSignal> _idle = new();
     private int _threads;
     private bool _stopping;
 
@@ -26,57 +26,58 @@ internal sealed class WorkerPool : Executor
     private bool _hasTakenJob;
 
     // Threads that were started or woken, and have not looked for a job yet. While there is one, jobs wait for the CPU and not for a thread.
-    private int _arriving;
-    private ITimer? _relief;
+    private int _wakingThreads;
+    private ITimer? _stallTimer;
 
     /// <summary>Creates a pool. Its threads start on demand.</summary>
     /// <param name="name">The name of its threads.</param>
     /// <param name="threadsMax">The usual number of threads.</param>
-    /// <param name="isHome">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this pool.</param>
-    public WorkerPool(string name, int threadsMax, bool isHome = false)
-        : base(isHome) => (_name, _threadsMax) = (name, threadsMax);
+    /// <param name="hasContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this pool.</param>
+    public WorkerPool(string name, int threadsMax, bool hasContext = false)
+        : base(hasContext) => (_name, _threadsMax) = (name, threadsMax);
 
     /// <summary>How many idle threads are kept.</summary>
     /// <value>Default all.</value>
     public int IdleMax { get; set; } = int.MaxValue;
 
     /// <summary>Receives exceptions from jobs. The thread then continues with the next job.</summary>
-    public Action<Exception>? Failed { get; init; }
+    public Action<Exception>? OnError { get; init; }
 
     /// <summary>
-    /// Whether the pool checks for stuck threads every millisecond while jobs wait, instead of relying on <see cref="Relieve"/>. It is for pools that
-    /// run the state machines of several groups.
+    /// Whether the pool checks for stuck threads every millisecond while jobs wait, instead of relying on <see cref="AddThreadIfBlocked"/>. It is for
+    /// pools that run the state machines of several groups.
     /// </summary>
-    public bool RelievesItself { get; init; }
+    public bool DetectsStalls { get; init; }
 
-    public override int Waiting => _ready.Count;
+    public override int QueueLength => _ready.Count;
 
     protected override void Add(Job job)
     {
-        Signal? idle;
+        AutoResetSignal? idle;
         lock (_lock)
         {
             _ready.Enqueue(job);
             if (_idle.TryPop(out idle))
-                _arriving++;
+                _wakingThreads++;
             else if (_threads < _threadsMax)
                 StartThread();
-            else if (RelievesItself)
-                _relief ??= ThreadTime.Instance.CreateTimer(static pool => ((WorkerPool)pool!).Relieve(), this, StuckTime, StuckTime);
+            else if (DetectsStalls)
+                _stallTimer ??= ThreadTimeProvider.Instance.CreateTimer(
+                    static pool => ((WorkerPool)pool!).AddThreadIfBlocked(), this, StuckTime, StuckTime);
         }
         idle?.Set();
     }
 
     /// <summary>Called periodically. Starts an extra thread if jobs are waiting and none was taken since the last call.</summary>
-    public override void Relieve()
+    public override void AddThreadIfBlocked()
     {
         lock (_lock)
         {
-            if (!_hasTakenJob && _arriving == 0 && _ready.Count > 0 && _threads < _threadsMax + StuckMax)
+            if (!_hasTakenJob && _wakingThreads == 0 && _ready.Count > 0 && _threads < _threadsMax + ExtraThreadsMax)
                 StartThread();
             _hasTakenJob = false;
             if (_ready.Count == 0)
-                Interlocked.Exchange(ref _relief, null)?.Dispose();
+                Interlocked.Exchange(ref _stallTimer, null)?.Dispose();
         }
     }
 
@@ -85,8 +86,8 @@ internal sealed class WorkerPool : Executor
         lock (_lock)
         {
             _stopping = true;
-            _arriving += _idle.Count;
-            while (_idle.TryPop(out Signal? idle))
+            _wakingThreads += _idle.Count;
+            while (_idle.TryPop(out AutoResetSignal? idle))
                 idle.Set();
             if (_threads > 0)
                 return _ended.Task;
@@ -97,16 +98,16 @@ internal sealed class WorkerPool : Executor
 
     private void StartThread()
     {
-        OwnThread.Start(_name, Run);
+        DedicatedThread.Start(_name, Run);
         _threads++;
-        _arriving++;
+        _wakingThreads++;
     }
 
     private void Run()
     {
-        if (Home is not null)
-            SynchronizationContext.SetSynchronizationContext(Home);
-        Signal wake = new();
+        if (SyncContext is not null)
+            SynchronizationContext.SetSynchronizationContext(SyncContext);
+        AutoResetSignal wake = new();
         for (bool isNew = true; Take(wake, isNew) is { } work; isNew = false)
         {
             try
@@ -115,19 +116,19 @@ internal sealed class WorkerPool : Executor
             }
             catch (Exception unexpected)
             {
-                Unhandled.Report(unexpected, Failed);
+                UnhandledErrors.Report(unexpected, OnError);
             }
         }
     }
 
     // Returns null if the thread should exit.
-    private Job? Take(Signal wake, bool isArriving)
+    private Job? Take(AutoResetSignal wake, bool isWaking)
     {
-        for (; ; isArriving = true)
+        for (; ; isWaking = true)
         {
             lock (_lock)
             {
-                _arriving -= isArriving ? 1 : 0;
+                _wakingThreads -= isWaking ? 1 : 0;
                 if (_ready.TryDequeue(out Job work))
                 {
                     _hasTakenJob = true;

@@ -9,13 +9,13 @@ namespace RaftKv.Node.Transport;
 /// <param name="probes">Responds to probes.</param>
 /// <param name="senderTo">Finds the sender to a node; null if the node is not a peer.</param>
 internal sealed class ConnectionServer(
-    TcpTransportOptions options, ITransportReceiver receiver, SnapshotServer snapshots, Probes probes, Func<NodeId, PeerSender?> senderTo)
+    TcpTransportOptions options, ITransportReceiver receiver, SnapshotServer snapshots, DiscoveryProbes probes, Func<NodeId, PeerSender?> senderTo)
     : IConnectionServer
 {
     private readonly MembershipServer _membership = new(options);
     private readonly OperatorServer _operators = new(options);
 
-    public string Serve(Connection connection, ConnectionPurpose purpose, NodeId from, string remote, CancellationToken stopping)
+    public string Serve(PeerConnection connection, ConnectionPurpose purpose, NodeId from, string remote, CancellationToken stopping)
     {
         switch (purpose)
         {
@@ -33,15 +33,15 @@ internal sealed class ConnectionServer(
         }
     }
 
-    private string ReceiveMessages(Connection connection, NodeId from, CancellationToken stopping)
+    private string ReceiveMessages(PeerConnection connection, NodeId from, CancellationToken stopping)
     {
         PeerSender? sender = senderTo(from);
         sender?.Inbound.Opened(connection.PeerHasLeaseReads);
         sender?.RetryNow();
         try
         {
-            FrameStatus ended = new PeerReceiver(options, from, connection, receiver).Run(stopping);
-            return ended == FrameStatus.NeedMore ? "" : connection.CloseReason ?? FrameReader.Describe(ended);
+            FrameStatus status = new PeerReceiver(options, from, connection, receiver).Run(stopping);
+            return status == FrameStatus.NeedMore ? "" : connection.CloseReason ?? FrameReader.Describe(status);
         }
         finally
         {

@@ -8,33 +8,33 @@ internal interface IMemberRegister
     /// <summary>
     /// The message that tells a node with another cluster name that this member already has a cluster's data. Null while the directory is empty.
     /// </summary>
-    string? Holding { get; }
+    string? ExistingClusterNotice { get; }
 
     /// <summary>Returns this member's statement.</summary>
     /// <param name="to">The receiver, or no node if it is unknown.</param>
-    MemberStatement StatementTo(NodeId to);
+    MemberIdentityInfo IdentityInfoFor(NodeId to);
 
     /// <summary>
     /// Returns why another member's directory belongs to a different cluster, in a sentence that is the same on both sides. Returns null if there is
     /// no evidence of that.
     /// </summary>
     /// <param name="member">The ID that the other member claims.</param>
-    /// <param name="statement">Its statement, or null for earlier builds.</param>
+    /// <param name="identityInfo">Its statement, or null for earlier builds.</param>
     /// <param name="mayBeNew">Whether a non-member with an empty directory is acceptable, because it is asking to join.</param>
-    string? Judge(NodeId member, MemberStatement? statement, bool mayBeNew = false);
+    string? FindClusterMismatch(NodeId member, MemberIdentityInfo? identityInfo, bool mayBeNew = false);
 
     /// <summary>Records a member's response to this member's hello, which may show that it has a cluster's data.</summary>
     /// <param name="member">The member that was dialed.</param>
-    /// <param name="statement">The statement in its welcome, or null if there was none.</param>
-    /// <param name="holdsCluster">Whether it refused the hello because it has a cluster.</param>
-    void Answered(NodeId member, MemberStatement? statement, bool holdsCluster);
+    /// <param name="identityInfo">The statement in its welcome, or null if there was none.</param>
+    /// <param name="hasCluster">Whether it refused the hello because it has a cluster.</param>
+    void RecordResponse(NodeId member, MemberIdentityInfo? identityInfo, bool hasCluster);
 
     /// <summary>Notes whether a process has accepted a connection at a member's address and has not finished the handshake.</summary>
     void SetResponseDue(NodeId member, bool isDue);
 
     /// <summary>Reports that a handshake has revealed another process with this member's ID.</summary>
-    /// <param name="where">What is known about the other process, as part of a sentence.</param>
-    void ReportDuplicate(string where);
+    /// <param name="details">What is known about the other process, as part of a sentence.</param>
+    void ReportDuplicate(string details);
 
     /// <summary>Called, on any thread, when this member's statement has changed, so that peers must be checked again.</summary>
     Action Changed { set; }

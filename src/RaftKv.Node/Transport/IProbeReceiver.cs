@@ -5,7 +5,7 @@ namespace RaftKv.Node.Transport;
 /// <summary>Responds to discovery probes. Called concurrently.</summary>
 internal interface IProbeReceiver
 {
-    /// <inheritdoc cref="PeerFinder.Answer"/>
+    /// <inheritdoc cref="PeerFinder.RespondToProbe"/>
     /// <returns>The response, or null while the node is not running.</returns>
-    PeerReport? Answer(PeerReport question, string own);
+    PeerReport? RespondToProbe(PeerReport request, string ownAddress);
 }

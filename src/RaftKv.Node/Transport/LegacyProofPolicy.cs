@@ -8,25 +8,25 @@ namespace RaftKv.Node.Transport;
 internal sealed class LegacyProofPolicy(TimeProvider time)
 {
     // How long to wait for a member of an earlier release to dial this one. If it knows of this member, it dials within this time.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LegacyDialTimeout = TimeSpan.FromSeconds(10);
 
-    private long _firstAskedAt;
-    private volatile bool _hasEarlierMember;
+    private long _firstRequestedAt;
+    private volatile bool _hasLegacyMember;
     private volatile bool _hasCurrentMember;
 
     /// <summary>A process of an earlier release has proved the secret.</summary>
-    public void EarlierMemberSeen() => _hasEarlierMember = true;
+    public void LegacyMemberSeen() => _hasLegacyMember = true;
 
     /// <summary>A member that stretches the secret has accepted this one as its peer.</summary>
     public void CurrentMemberSeen() => _hasCurrentMember = true;
 
     /// <summary>Whether a proof with the unstretched secret may be sent on an outgoing connection.</summary>
     /// <remarks>Always allowed for operators and membership requests, which dial an address that a person has chosen and are never dialed.</remarks>
-    public bool AreAllowed(ConnectionPurpose purpose)
+    public bool IsAllowed(ConnectionPurpose purpose)
     {
-        if (_hasEarlierMember || purpose is ConnectionPurpose.Operator or ConnectionPurpose.Membership)
+        if (_hasLegacyMember || purpose is ConnectionPurpose.Operator or ConnectionPurpose.Membership)
             return true;
-        Interlocked.CompareExchange(ref _firstAskedAt, Math.Max(1, time.GetTimestamp()), 0);
-        return !_hasCurrentMember && time.GetElapsedTime(Volatile.Read(ref _firstAskedAt)) >= Patience;
+        Interlocked.CompareExchange(ref _firstRequestedAt, Math.Max(1, time.GetTimestamp()), 0);
+        return !_hasCurrentMember && time.GetElapsedTime(Volatile.Read(ref _firstRequestedAt)) >= LegacyDialTimeout;
     }
 }

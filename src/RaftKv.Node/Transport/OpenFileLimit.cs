@@ -5,15 +5,15 @@ namespace RaftKv.Node.Transport;
 /// <summary>How many descriptors the process may have open (<c>ulimit -n</c>). Sockets and files share them.</summary>
 internal static partial class OpenFileLimit
 {
-    private const int OnLinux = 7;
-    private const int OnMac = 8;
+    private const int LinuxResourceId = 7;
+    private const int MacResourceId = 8;
 
     /// <summary>The limit; <see cref="int.MaxValue"/> where there is none.</summary>
     public static int Read()
     {
         Span<nuint> softAndHard = stackalloc nuint[2];
         bool isKnown = (OperatingSystem.IsLinux() || OperatingSystem.IsMacOS())
-            && GetLimit(OperatingSystem.IsLinux() ? OnLinux : OnMac, softAndHard) == 0;
+            && GetLimit(OperatingSystem.IsLinux() ? LinuxResourceId : MacResourceId, softAndHard) == 0;
         return isKnown ? (int)Math.Min(softAndHard[0], int.MaxValue) : int.MaxValue;
     }
 

@@ -26,7 +26,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     private readonly SnapshotFetches _fetches;
     private readonly ConnectionAcceptor _acceptor;
     private readonly Connector _connector;
-    private readonly QueueBudget _room;
+    private readonly QueueBudget _queueBudget;
     private readonly WorkerPool _threads;
 
     // Held only to replace the senders. Readers use the current list without locking.
@@ -36,7 +36,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     private volatile IReadOnlyDictionary<NodeId, LogFormatRange> _peerFormats = FrozenDictionary<NodeId, LogFormatRange>.Empty;
 
     // The peers with a permanent connection, or null for all.
-    private IReadOnlyCollection<NodeId>? _standing;
+    private IReadOnlyCollection<NodeId>? _permanentPeers;
     private bool _started;
     private bool _disposed;
 
@@ -52,27 +52,27 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.Self} net", int.MaxValue)
         {
             IdleMax = IdleThreadsMax,
-            Failed = options.Failed,
+            OnError = options.Failed,
         };
-        _room = new QueueBudget(options.QueueBytesMax);
+        _queueBudget = new QueueBudget(options.QueueBytesMax);
         _snapshots = new SnapshotServer(options);
         _connector = new Connector(options, () => _ownAddress);
         _fetches = new SnapshotFetches(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.Address);
-        DuplicateMemberCheck twins = new(
-            options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.Address, sender.PeerRun) : null);
-        Probes = new Probes(options, _connector);
+        DuplicateMemberCheck duplicateCheck = new(
+            options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.Address, sender.PeerProcessId) : null);
+        Probes = new DiscoveryProbes(options, _connector);
         ConnectionServer server = new(options, receiver, _snapshots, Probes, peer => _senders.GetValueOrDefault(peer));
-        _acceptor = new ConnectionAcceptor(options, _threads, receiver, server, twins, IsPeer);
+        _acceptor = new ConnectionAcceptor(options, _threads, receiver, server, duplicateCheck, IsPeer);
         UpdatePeers(options.Peers);
         if (options.Register is { } register)
-            register.Changed = StateAnew;
+            register.Changed = ResendIdentity;
     }
 
     /// <summary>The size of the messages that are queued for all peers, in bytes.</summary>
-    public long QueuedBytes => _room.Used;
+    public long QueuedBytes => _queueBudget.Used;
 
     /// <summary>Sends and serves discovery probes.</summary>
-    internal Probes Probes { get; }
+    internal DiscoveryProbes Probes { get; }
 
     /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
     internal string Outages() => string.Join(' ', _senders.Where(pair => pair.Value.Outage is not null)
@@ -123,7 +123,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(notice);
         if (_senders.TryGetValue(to, out PeerSender? sender))
-            sender.Tell(notice);
+            sender.Send(notice);
     }
 
     /// <inheritdoc/>
@@ -131,7 +131,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(notice);
         if (_senders.TryGetValue(to, out PeerSender? sender))
-            sender.Tell(notice);
+            sender.Send(notice);
     }
 
     /// <inheritdoc/>
@@ -139,14 +139,14 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(notice);
         if (_senders.TryGetValue(to, out PeerSender? sender))
-            sender.Tell(notice);
+            sender.Send(notice);
     }
 
     /// <inheritdoc/>
     public void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
         if (_senders.TryGetValue(to, out PeerSender? sender))
-            sender.Tell(group, datagram);
+            sender.Send(group, datagram);
     }
 
     /// <inheritdoc/>
@@ -170,7 +170,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         {
             if (_disposed)
                 return;
-            SortedList<NodeId, PeerSender> present = _senders;
+            SortedList<NodeId, PeerSender> current = _senders;
             SortedList<NodeId, PeerSender> next = [];
             foreach ((NodeId peer, EndPoint address) in peers)
             {
@@ -179,17 +179,17 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                     _ownAddress = MemberEndPoint.Format(address);
                     continue;
                 }
-                bool stays = present.TryGetValue(peer, out PeerSender? sender) && sender.Address.Equals(address);
-                next.Add(peer, stays ? sender! : MakeSender(peer, address, sender?.Inbound ?? new InboundPeer()));
+                bool isUnchanged = current.TryGetValue(peer, out PeerSender? sender) && sender.Address.Equals(address);
+                next.Add(peer, isUnchanged ? sender! : MakeSender(peer, address, sender?.Inbound ?? new InboundPeer()));
             }
             _senders = next;
-            _room.Share(next.Count);
+            _queueBudget.SetPeerCount(next.Count);
             GatherFormats();
-            foreach (PeerSender sender in present.Values.Except(next.Values))
+            foreach (PeerSender sender in current.Values.Except(next.Values))
                 sender.Dispose();
             StartSenders();
         }
-        _acceptor.CloseStrangers();
+        _acceptor.CloseNonPeers();
     }
 
     /// <inheritdoc/>
@@ -207,21 +207,21 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     {
         lock (_lock)
         {
-            _standing = peers;
+            _permanentPeers = peers;
             _threads.IdleMax = peers.Count == 0 ? 1 : IdleThreadsMax;
             StartSenders();
         }
     }
 
     /// <summary>Sends a membership request to a given member, or to any member at an address, and returns the result.</summary>
-    internal Task<MembershipReply> AskMembershipAsync(
+    internal Task<MembershipCallResult> RequestMembershipAsync(
         NodeId member, EndPoint address, MembershipRequest request, CancellationToken token)
     {
-        TaskCompletionSource<MembershipReply> reply = new();
+        TaskCompletionSource<MembershipCallResult> reply = new();
         _threads.Add(() =>
         {
-            using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(_stopped, token);
-            reply.SetResult(new MembershipClient(_connector).Ask(member, address, request, either.Token));
+            using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(_stopped, token);
+            reply.SetResult(new MembershipClient(_connector).Send(member, address, request, linked.Token));
         });
         return reply.Task;
     }
@@ -277,22 +277,22 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         if (!_started || _disposed)
             return;
         foreach ((NodeId peer, PeerSender sender) in _senders)
-            sender.Start(isStanding: _standing?.Contains(peer) ?? true);
+            sender.Start(isPermanent: _permanentPeers?.Contains(peer) ?? true);
     }
 
-    private void StateAnew()
+    private void ResendIdentity()
     {
-        _acceptor.CloseStrangers();
+        _acceptor.CloseNonPeers();
         foreach (PeerSender sender in _senders.Values)
-            sender.StateAnew();
+            sender.ResendIdentity();
     }
 
     private PeerSender MakeSender(NodeId peer, EndPoint address, InboundPeer inbound) =>
-        new(_options, peer, address, _connector, _room, _receiver, _threads)
+        new(_options, peer, address, _connector, _queueBudget, _receiver, _threads)
         {
             Inbound = inbound,
             FormatsChanged = GatherFormats,
-            Reconnected = () => _acceptor.CloseSilent(peer),
+            Reconnected = () => _acceptor.CloseIdle(peer),
         };
 
     private void GatherFormats()
@@ -302,8 +302,8 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             Dictionary<NodeId, LogFormatRange> formats = [];
             foreach ((NodeId peer, PeerSender sender) in _senders)
             {
-                if (sender.Formats is { } spoken)
-                    formats.Add(peer, spoken);
+                if (sender.Formats is { } supported)
+                    formats.Add(peer, supported);
             }
             _peerFormats = formats;
         }

@@ -12,7 +12,7 @@ public sealed class TcpTransportOptions
 {
     internal static readonly TimeSpan SilenceTimeoutDefault = TimeSpan.FromSeconds(2);
 
-    private ConnectionJournal? _journal;
+    private ConnectionLogger? _journal;
 
     /// <summary>This member's ID.</summary>
     public required NodeId Self { get; init; }
@@ -118,7 +118,7 @@ public sealed class TcpTransportOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>The clock to use. Its timers must not depend on the thread pool.</summary>
-    internal TimeProvider Clock => ThreadTime.For(Time);
+    internal TimeProvider Clock => ThreadTimeProvider.For(Time);
 
     /// <summary>Receives unhandled exceptions from the transport's threads.</summary>
     internal Action<Exception>? Failed { get; init; }
@@ -128,7 +128,7 @@ public sealed class TcpTransportOptions
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
     /// <summary>The rate-limited log of connection events.</summary>
-    internal ConnectionJournal Journal => LazyInitializer.EnsureInitialized(ref _journal, () => new ConnectionJournal(Logger, Self, Time));
+    internal ConnectionLogger Journal => LazyInitializer.EnsureInitialized(ref _journal, () => new ConnectionLogger(Logger, Self, Time));
 
     /// <summary>The open connections that were admitted by a certificate.</summary>
     internal CertificateMonitor CertificateMonitor { get; } = new();

@@ -18,15 +18,15 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
     private readonly GroupMachine _machine;
     private readonly GroupRunner _runner;
     private readonly IRevisionedMachine? _revisions;
-    private readonly DriverSource _drivers;
+    private readonly DriverFactory _drivers;
     private readonly LogEraser _eraser;
     private readonly INodeProbe? _probe;
     private readonly bool _ownsHost;
-    private readonly JoinWorker? _joining;
+    private readonly JoinWorker? _joinWorker;
     private readonly CancellationTokenSource _leaving = new();
-    private Task? _joined;
+    private Task? _joinTask;
     private Task? _disposing;
-    private Task? _written;
+    private Task? _writesDone;
 
     /// <summary>Assembles a group without starting it.</summary>
     /// <param name="id">The group's ID.</param>
@@ -46,7 +46,7 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         ReadLimit = new RequestLimit(options.PendingReadsMax, host.Memory.Requests);
         EntryStore store = new(host.Log, id, InitialConfiguration.Of(members, options));
         LoggedMembers? logged = store.LoggedMembers;
-        IsConfiguredInitialMember = logged is { AreFounders: true } && logged.Present.IsMember(options.NodeId) && !host.HasBinding;
+        IsConfiguredInitialMember = logged is { AreInitialMembers: true } && logged.Current.IsMember(options.NodeId) && !host.HasBinding;
         CompareMembers(store, logged, members, options);
         IStateMachine machine = openMachine(store);
         _revisions = machine as IRevisionedMachine;
@@ -58,7 +58,7 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         _eraser = new(host, id, _log, store, _machine, ownsHost);
         IStoreMachine? storeMachine = machine as IStoreMachine;
         storeMachine?.AttachLog(_eraser);
-        _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher)
+        _drivers = new DriverFactory(id, options, host, store, _machine, _log, Publisher)
         {
             ErasedThrough = () => _eraser.ReleaseThrough,
             RecordRemoval = storeMachine is null ? null : storeMachine.RecordRemoval,
@@ -66,7 +66,7 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         _runner = new GroupRunner(_drivers.Open, _machine.BeginApply, Publisher, ProposalLimit, lease, host.Memory.Entries, options.Probe);
         _runner.Publish();
         if (options.JoinThrough is not null && !_drivers.IsAdmitted)
-            _joining = new JoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
+            _joinWorker = new JoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
     }
 
     /// <summary>Whether, at opening, the group still had its initial members, and these were configured instead of discovered.</summary>
@@ -93,7 +93,7 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
     /// Whether all of the group's log writes have finished. A group that stopped while the disk was full may still have votes and acknowledgements
     /// queued behind a write.
     /// </summary>
-    public bool IsWritten => _written is { IsCompleted: true };
+    public bool AreWritesDone => _writesDone is { IsCompleted: true };
 
     /// <inheritdoc cref="RaftNode.Recovered"/>
     public Task Recovered => _runner.Recovered;
@@ -101,13 +101,13 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
     /// <summary>The pool for command buffers, or null if the state machine retains commands.</summary>
     public EnvelopePool? Envelopes { get; }
 
-    public Action<NodeId, ReadOnlyMemory<byte>>? DatagramHeard { get; set; }
+    public Action<NodeId, ReadOnlyMemory<byte>>? DatagramReceived { get; set; }
 
     public RequestLimit ProposalLimit { get; }
 
     public RequestLimit ReadLimit { get; }
 
-    public bool IsShortOfRoom => _machine.Room is { } room && (room.IsShort || !_host.Log.HasRoom);
+    public bool IsShortOfSpace => _machine.DiskSpace is { } diskSpace && (diskSpace.IsLow || !_host.Log.HasRoom);
 
     /// <summary>Returns this group, unless its log has a format that this build does not support.</summary>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>.</exception>
@@ -120,10 +120,10 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         _host.Join(this);
         _host.Loop.Join(Id, _runner);
         _ = _host.WorkThreads.RunAsync(CloseWhenStoppedAsync);
-        if (_joining is not null)
-            _joined = _host.WorkThreads.RunAsync(() => _joining.RunAsync(_leaving.Token));
-        _host.Discovery?.Start(new DiscoveredNode(
-            this, (TcpTransport)_host.Transport, () => _drivers.Disk, () => _host.Register.HasIdentity(Id), Post, _leaving.Token));
+        if (_joinWorker is not null)
+            _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_leaving.Token));
+        _host.Discovery?.Start(new DiscoveryContext(
+            this, (TcpTransport)_host.Transport, () => _drivers.Incarnation, () => _host.Register.HasIdentity(Id), Post, _leaving.Token));
 
         // Tick at once, so that the core's initial work, such as a sole voter's election, does not wait for the timer.
         Post(TickInput.Instance);
@@ -137,16 +137,16 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         _host.Loop.Post(_runner, input);
     }
 
-    public void Post(RequestInput request, bool isAlone) => _host.Loop.Post(_runner, request, isAlone);
+    public void Post(RequestInput request, bool isOnlyRequest) => _host.Loop.Post(_runner, request, isOnlyRequest);
 
     /// <summary>Whether to reject a command because it needs disk space and little is left.</summary>
-    public bool LacksRoomFor(ReadOnlyMemory<byte> command) => IsShortOfRoom && !_machine.Room!.MakesRoom(command);
+    public bool LacksSpaceFor(ReadOnlyMemory<byte> command) => IsShortOfSpace && !_machine.DiskSpace!.FreesSpace(command);
 
-    public void MakeRoom() => _machine.MakeRoom();
+    public void FreeSpace() => _machine.FreeSpace();
 
     public bool TryRequestCheckpoint() => _machine.TryRequestCheckpoint();
 
-    public Task ChangeAsync(MembershipChange change) => MembershipTask.RunAsync(change, Status.Raft, request => Post(request, isAlone: true));
+    public Task ChangeAsync(MembershipChange change) => MembershipTask.RunAsync(change, Status.Raft, request => Post(request, isOnlyRequest: true));
 
     public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast) => _machine.OpenSnapshotAsync(atLeast);
 
@@ -191,13 +191,13 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
             await closeMachine().InPlace();
     }
 
-    private void CompareMembers(EntryStore store, LoggedMembers? record, NodeId[] named, RaftNodeOptions options)
+    private void CompareMembers(EntryStore store, LoggedMembers? record, NodeId[] configured, RaftNodeOptions options)
     {
         InitialMembersCheck.Require(
-            record, named, options, store.Incarnation(_host.Incarnation),
+            record, configured, options, store.Incarnation(_host.Incarnation),
             unknown => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknown));
-        foreach (Configuration known in record?.All ?? [])
-            _host.Register.Follow(Id, known);
+        foreach (Configuration known in record?.Configurations ?? [])
+            _host.Register.OnConfigurationChanged(Id, known);
     }
 
     // A faulted group releases its resources automatically.
@@ -212,14 +212,14 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         _host.Discovery?.BeginStop();
         Post(StopInput.Instance);
         _leaving.Cancel();
-        await (_joined ?? Task.CompletedTask).ConfigureAwait(true);
+        await (_joinTask ?? Task.CompletedTask).ConfigureAwait(true);
         await _runner.Stopped.ConfigureAwait(true);
         _host.Discovery?.Stop();
         _host.Loop.Leave(Id, _runner);
         _host.Leave(this);
         _host.Peers.Leave(Id);
         _host.Register.Leave(Id);
-        await _host.Disk.DrainAsync(_log, out _written).ConfigureAwait(true);
+        await _host.Disk.DrainAsync(_log, out _writesDone).ConfigureAwait(true);
         try
         {
             await _machine.StopAsync().ConfigureAwait(true);

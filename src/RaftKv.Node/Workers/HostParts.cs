@@ -20,7 +20,7 @@ namespace RaftKv.Node.Workers;
 /// <summary>The resources that all groups of a process share: the directory, the log, threads, the loop, connections and the clock.</summary>
 internal sealed class HostParts : IObservedHost
 {
-    private static readonly TimeSpan LookPause = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan SpaceCheckInterval = TimeSpan.FromSeconds(0.5);
 
     private readonly NodeId _self;
     private readonly DataDirectory _directory;
@@ -35,15 +35,16 @@ internal sealed class HostParts : IObservedHost
     private ITimer? _ticks;
 
     // Owned by the timer: when it last tried to free space for the log, and whether the shortage has been logged.
-    private long _lookedAt;
-    private bool _isLogShort;
+    private long _spaceCheckedAt;
+    private bool _isLogLowOnSpace;
 
     /// <summary>Creates a host over an open directory and log, and owns them from then on. Nothing runs before <see cref="Start"/>.</summary>
-    public HostParts(RaftNodeOptions options, DataDirectory directory, long incarnation, WriteAheadLog log, Socket? listener, List<Socket> others)
+    public HostParts(
+        RaftNodeOptions options, DataDirectory directory, long incarnation, WriteAheadLog log, Socket? listener, List<Socket> otherListeners)
     {
         (Options, Incarnation, Scheduler) = (options, incarnation, Scheduler.Of(options.TimeProvider));
         (_self, _directory) = (options.NodeId, directory);
-        _time = new GuardedTime(ThreadTime.For(options.TimeProvider), Fail);
+        _time = new GuardedTimeProvider(ThreadTimeProvider.For(options.TimeProvider), Fail);
         _tickInterval = options.TickInterval;
         ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance;
         Log = log;
@@ -62,22 +63,23 @@ internal sealed class HostParts : IObservedHost
         ReadBudget = new ReadBudget(Memory.Reads, options.PayloadBytesMax, WorkThreads, Scheduler.Processors);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
-        long since = IdentityFile.WrittenAt(directory.Root);
-        _conflicts = new ClusterConflicts(options.NodeId, options.ClusterId, logger, _time, () => History(since));
+        long createdAt = IdentityFile.WrittenAt(directory.Root);
+        _conflicts = new ClusterConflicts(options.NodeId, options.ClusterId, logger, _time, () => History(createdAt));
         Register = new MemberRegister(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflicts);
-        Discovery = options.FindsPeers ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflicts) : null;
-        Transport = OpenTransport(options, listener, others);
+        Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflicts) : null;
+        Transport = OpenTransport(options, listener, otherListeners);
         ReadThreads = Create(ExecutorKind.Read);
         _diskThread = Create(ExecutorKind.Log);
-        CatchUpThrottle pace = new(options.CatchUpBytesPerSecond, _time);
+        CatchUpThrottle throttle = new(options.CatchUpBytesPerSecond, _time);
         SlowFlushWarning slowFlushes = new(Logger, options.NodeId, _time);
-        Disk = new DiskWorker(_diskThread, log, Transport, Metrics, slowFlushes, pace, _time, full => LogDiskSpace(options.NodeId, full), Fail);
+        Disk = new DiskWorker(
+            _diskThread, log, Transport, Metrics, slowFlushes, throttle, _time, fullReason => LogDiskSpace(options.NodeId, fullReason), Fail);
         Metrics.Observe(this);
-        if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(place => Listener.IsOpenToAnybody(place, options)) is { } open)
+        if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(endPoint => PeerListener.AllowsUnauthenticated(endPoint, options)) is { } open)
             NodeLog.OpenToAnybody(Logger, options.NodeId, open);
         SecretCheck.Warn(Logger, options);
-        if (log.Recovery.TornTail is { } cut)
-            NodeLog.LogCut(Logger, options.NodeId, cut.File, cut.Offset, cut.Bytes);
+        if (log.Recovery.TornTail is { } tornTail)
+            NodeLog.LogCut(Logger, options.NodeId, tornTail.File, tornTail.Offset, tornTail.Bytes);
         foreach (WalDamage damage in log.Recovery.Damage)
             NodeLog.DamageFound(Logger, options.NodeId, damage.File, damage.Offset, damage.What);
     }
@@ -176,22 +178,22 @@ internal sealed class HostParts : IObservedHost
         {
             DataDirectory directory = DataDirectory.Open(options);
             opened.Push(directory);
-            Socket? listener = Listener.Open(options);
+            Socket? listener = PeerListener.Open(options);
             if (listener is not null)
                 opened.Push(listener);
-            List<Socket> others = OtherListeners.Open(listener, options);
-            others.ForEach(opened.Push);
-            NodeIdentity identity = directory.Claim(options);
-            options = options.For(identity.NodeId);
+            List<Socket> otherListeners = OtherListeners.Open(listener, options);
+            otherListeners.ForEach(opened.Push);
+            NodeIdentity identity = directory.GetOrCreateIdentity(options);
+            options = options.WithNodeId(identity.NodeId);
             WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
             // A member that joined has no configured members, but it does have peers. The exception is a standalone store that now uses discovery: it
             // keeps ID 1, and may have the only copy of the log.
-            bool hasJoined = options.FindsPeers ? identity.NodeId.Value != 1 && options.Voters > 1 : options.FoundsNothing;
-            directory.PlaceLog(identity, logOptions);
-            long opening = Scheduler.Of(options.TimeProvider).NextRandom();
-            OpenedLog log = directory.OpenLog(logOptions, hasJoined ? 2 : options.Members.Count - 1, opening);
+            bool hasJoined = options.UsesDiscovery ? identity.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
+            directory.RelocateLog(identity, logOptions);
+            long openId = Scheduler.Of(options.TimeProvider).NextRandom();
+            OpenedLog log = directory.OpenLog(logOptions, hasJoined ? 2 : options.Members.Count - 1, openId);
             opened.Push(log.Log);
-            HostParts parts = new(options, directory, identity.WithLog(log.Log.Identity), log.Log, listener, others);
+            HostParts parts = new(options, directory, identity.IncarnationWithLog(log.Log.Identity), log.Log, listener, otherListeners);
             if (log.Unreadable is { } unreadable)
                 NodeLog.LogSetAside(parts.Logger, options.NodeId, unreadable.Message);
             return parts;
@@ -205,7 +207,7 @@ internal sealed class HostParts : IObservedHost
     }
 
     /// <summary>Returns a function that opens a group's state machine in the group's directory.</summary>
-    public Func<EntryStore, IStateMachine> Machine(GroupId group, Func<IStorageDirectory, IStateMachine> open) => store =>
+    public Func<EntryStore, IStateMachine> MachineFactory(GroupId group, Func<IStorageDirectory, IStateMachine> open) => store =>
         MachineFiles.Open(store, _self, () => _directory.OpenStore(group), open,
             damage => NodeLog.StateSetAside(Logger, _self, group, damage.Message));
 
@@ -213,7 +215,7 @@ internal sealed class HostParts : IObservedHost
     /// Deletes the log entries and files of a group that is not running. The log goes first. After a crash, leftover state machine files are then
     /// rejected at startup, whereas a log without them would look as if its state had been lost.
     /// </summary>
-    public void Forget(GroupId group)
+    public void DeleteGroup(GroupId group)
     {
         GroupNumbers.Forget(Log, group, Scheduler.NextRandom() | 1);
         _directory.DeleteStore(group);
@@ -226,26 +228,26 @@ internal sealed class HostParts : IObservedHost
     {
         (Transport as TcpTransport)?.Start();
         if (Discovery is null)
-            Peers.Serve(Transport);
+            Peers.Attach(Transport);
         Loop.Start(Transport, Disk);
         _ticks = _time.CreateTimer(static host => ((HostParts)host!).Tick(), this, _tickInterval, _tickInterval);
     }
 
     /// <summary>Describes which members are unreachable and why. Empty if all are reachable.</summary>
-    public string Outages() => Discovery?.Waiting is not { Length: > 0 } waiting ? (Transport as TcpTransport)?.Outages() ?? ""
+    public string Outages() => Discovery?.WaitReason is not { Length: > 0 } waiting ? (Transport as TcpTransport)?.Outages() ?? ""
         : Conflict is { } conflict ? $"{waiting} There is a conflict: {conflict}."
         : waiting;
 
     /// <inheritdoc cref="RaftNode.Conflict"/>
-    public string? Conflict => _conflicts.Present;
+    public string? Conflict => _conflicts.Current;
 
     /// <summary>Returns a group that runs on this host, or null.</summary>
     public IHostedGroup? Find(GroupId group) => _groups.GetValueOrDefault(group);
 
     /// <summary>Called when a new configuration takes effect in a group.</summary>
-    public void Follow(GroupId group, Configuration members)
+    public void OnConfigurationChanged(GroupId group, Configuration members)
     {
-        Register.Follow(group, members);
+        Register.OnConfigurationChanged(group, members);
         Peers.Update(group, members);
         // Voters stay connected to each other, so that an election can start at once. A learner connects only to the leader, so its thread count does
         // not grow with the cluster.
@@ -300,32 +302,32 @@ internal sealed class HostParts : IObservedHost
         Loop.PostTick();
         Discovery?.Tick();
         Compactor?.Tick();
-        ReadThreads.Relieve();
-        if (_isLogShort || !Log.HasRoom)
-            MakeRoomForLog();
+        ReadThreads.AddThreadIfBlocked();
+        if (_isLogLowOnSpace || !Log.HasRoom)
+            FreeLogSpace();
     }
 
     // Checkpoints let the log release entries and reuse their space.
-    private void MakeRoomForLog()
+    private void FreeLogSpace()
     {
-        if (_isLogShort == Log.HasRoom)
+        if (_isLogLowOnSpace == Log.HasRoom)
         {
-            _isLogShort = !Log.HasRoom;
-            Services.TellOfShortage(_isLogShort ? "the log has no space for its next segment" : null);
+            _isLogLowOnSpace = !Log.HasRoom;
+            Services.LogSpaceShortage(_isLogLowOnSpace ? "the log has no space for its next segment" : null);
         }
-        if (!_isLogShort || (_lookedAt != 0 && _time.GetElapsedTime(_lookedAt) < LookPause))
+        if (!_isLogLowOnSpace || (_spaceCheckedAt != 0 && _time.GetElapsedTime(_spaceCheckedAt) < SpaceCheckInterval))
             return;
-        _lookedAt = _time.GetTimestamp();
+        _spaceCheckedAt = _time.GetTimestamp();
         foreach (IHostedGroup group in Groups)
-            group.MakeRoom();
+            group.FreeSpace();
         if (!Disk.IsFull)
-            Disk.LookForRoom();
+            Disk.ReserveSpace();
     }
 
-    private void LogDiskSpace(NodeId node, string? full)
+    private void LogDiskSpace(NodeId node, string? fullReason)
     {
-        if (full is not null)
-            NodeLog.DiskFull(Logger, node, full);
+        if (fullReason is not null)
+            NodeLog.DiskFull(Logger, node, fullReason);
         else
             NodeLog.DiskHasRoom(Logger, node);
     }
@@ -339,10 +341,10 @@ internal sealed class HostParts : IObservedHost
         _faulted.TrySetResult(reason);
     }
 
-    private ITransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> others)
+    private ITransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> otherListeners)
     {
-        Action<NodeId, EndPoint> knocked = Discovery is { } discovery ? discovery.Knocked : Peers.Knocked;
-        LoopReceiver receiver = new(Loop, knocked, Metrics, Find) { Formats = options.Formats };
+        Action<NodeId, EndPoint> nonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
+        LoopReceiver receiver = new(Loop, nonPeerConnected, Metrics, Find) { Formats = options.Formats };
         if (options.OpenTransport is { } open)
         {
             return open(new TransportSetup
@@ -356,10 +358,10 @@ internal sealed class HostParts : IObservedHost
                 Time = _time,
             });
         }
-        return listener is null && options.Connections is null ? NoPeers.Instance : OpenTcp(options, listener, others, receiver);
+        return listener is null && options.Connections is null ? StandaloneTransport.Instance : OpenTcp(options, listener, otherListeners, receiver);
     }
 
-    private TcpTransport OpenTcp(RaftNodeOptions options, Socket? listener, List<Socket> others, LoopReceiver receiver) => new(
+    private TcpTransport OpenTcp(RaftNodeOptions options, Socket? listener, List<Socket> otherListeners, LoopReceiver receiver) => new(
         new TcpTransportOptions
         {
             Self = options.NodeId,
@@ -372,8 +374,8 @@ internal sealed class HostParts : IObservedHost
             Certificates = options.Certificates,
             SharedSecret = options.SharedSecret,
             PreviousSharedSecret = options.PreviousSharedSecret,
-            EncryptsBySecret = (options.FindsPeers || options.Connections is not null) && options.SharedSecret is not null,
-            OtherListeners = others,
+            EncryptsBySecret = (options.UsesDiscovery || options.Connections is not null) && options.SharedSecret is not null,
+            OtherListeners = otherListeners,
             AlternativeAddresses = options.AlternativeAddresses,
             Snapshots = new HostSnapshots(WorkThreads, Find),
             Membership = new HostMembership(Find),
@@ -382,7 +384,7 @@ internal sealed class HostParts : IObservedHost
             Discovery = Discovery,
             Address = Discovery?.Address ?? "",
             QueueBytesMax = Memory.PeersBytesMax,
-            SilenceTimeout = options.SilenceTimeout,
+            SilenceTimeout = options.IdleTimeout,
             Time = _time,
             Logger = Logger,
             Failed = Fail,

@@ -25,10 +25,10 @@ internal sealed record HostServices(
     public Scheduler Scheduler { get; } = Scheduler.Of(Time);
 
     /// <summary>Logs a shortage of disk space with its reason, or the end of the shortage if the reason is null.</summary>
-    public void TellOfShortage(string? why)
+    public void LogSpaceShortage(string? reason)
     {
-        if (why is not null)
-            NodeLog.RoomShort(Logger, Self, why);
+        if (reason is not null)
+            NodeLog.RoomShort(Logger, Self, reason);
         else
             NodeLog.RoomEnough(Logger, Self);
     }

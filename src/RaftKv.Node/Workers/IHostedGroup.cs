@@ -17,7 +17,7 @@ internal interface IHostedGroup : IObservedGroup
     StatusPublisher Publisher { get; }
 
     /// <summary>Receives datagrams from the layer above the node on other members. Null if there is no handler.</summary>
-    Action<NodeId, ReadOnlyMemory<byte>>? DatagramHeard { get; }
+    Action<NodeId, ReadOnlyMemory<byte>>? DatagramReceived { get; }
 
     /// <summary>Whether the group's log still has entries that an erasure must remove.</summary>
     bool IsErasing { get; }
@@ -26,7 +26,7 @@ internal interface IHostedGroup : IObservedGroup
     bool TryRequestCheckpoint();
 
     /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
-    void MakeRoom();
+    void FreeSpace();
 
     /// <summary>Submits a membership change to the local driver, and completes when it is committed.</summary>
     /// <exception cref="RaftKvException">The change failed or its outcome is unknown. Also thrown if this member is not the leader.</exception>

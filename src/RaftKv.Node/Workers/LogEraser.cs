@@ -11,7 +11,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class LogEraser(HostParts host, GroupId group, GroupLogSink sink, EntryStore store, GroupMachine machine, bool ownsHost) : ILogEraser
 {
     private readonly string _markPrefix = $"erased-{group}-";
-    private long _begun;
+    private long _currentErasure;
     private LogIndex _lastToErase;
     private long _releaseThrough;
 
@@ -22,22 +22,22 @@ internal sealed class LogEraser(HostParts host, GroupId group, GroupLogSink sink
     /// <remarks>Read on the log's thread.</remarks>
     public bool IsErasing => store.Base.Index < _lastToErase;
 
-    public string? Remainder => !host.Log.CanErase
+    public string? UnerasableData => !host.Log.CanErase
         ? "the custom log store, which does not implement IErasableLogStore"
         : KeepsDamagedLog ? "the log files that end with .damaged; delete them when all groups of the host have been readmitted" : null;
 
     // A group that has not run since the log was set aside learns from those files that it may have lost its votes.
     private bool KeepsDamagedLog => !ownsHost && DamageRecords.IsLost(host.Log);
 
-    public Task<bool> HasErasedAsync(long erasure) => RunAsync(() => host.Root.Exists(MarkOf(erasure)));
+    public Task<bool> HasErasedAsync(long erasure) => RunAsync(() => host.Root.Exists(MarkerFileName(erasure)));
 
     // Begins only once, because each attempt would add a segment that is not released until the erasure succeeds.
     public Task BeginAsync(long erasure) => RunAsync(() =>
     {
-        if (_begun != erasure)
+        if (_currentErasure != erasure)
             host.Log.BeginErasure();
         _lastToErase = store.LastIndex;
-        return _begun = erasure;
+        return _currentErasure = erasure;
     });
 
     public Task ReleaseAsync(LogIndex through)
@@ -51,19 +51,19 @@ internal sealed class LogEraser(HostParts host, GroupId group, GroupLogSink sink
         if (store.Base.Index < ReleaseThrough || !host.Log.TryFinishErasure())
             return null;
         IReadOnlyList<string>? damaged = KeepsDamagedLog ? [] : host.Log.DeleteDamaged();
-        string mark = MarkOf(erasure);
+        string mark = MarkerFileName(erasure);
         TemporaryFile.Create(host.Root, mark).Dispose();
         host.Root.DeleteAll(name => name != mark && name.StartsWith(_markPrefix, StringComparison.Ordinal));
         return damaged;
     });
 
-    private string MarkOf(long erasure) => _markPrefix + erasure.ToString(CultureInfo.InvariantCulture);
+    private string MarkerFileName(long erasure) => _markPrefix + erasure.ToString(CultureInfo.InvariantCulture);
 
     // A full disk or a busy file leaves the log intact, and fails only the erasure. Any other exception stops the member.
     private Task<T> RunAsync<T>(Func<T> work)
     {
         TaskCompletionSource<T> done = new();
-        host.Disk.Do(sink, () =>
+        host.Disk.Enqueue(sink, () =>
         {
             try
             {

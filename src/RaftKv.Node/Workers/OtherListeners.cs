@@ -13,21 +13,21 @@ internal static class OtherListeners
         List<Socket> others = [];
         try
         {
-            foreach (IPEndPoint place in options.AlsoListen)
-                others.Add(Listen(place));
+            foreach (IPEndPoint endPoint in options.AlsoListen)
+                others.Add(Listen(endPoint));
         }
         catch (SocketException e)
         {
             others.ForEach(socket => socket.Dispose());
-            throw Listener.Failure(options.AlsoListen[others.Count], e);
+            throw PeerListener.Failure(options.AlsoListen[others.Count], e);
         }
         // A socket that the application provided is used as it is, without a second address family.
         Socket[] opened = first is null || first == options.ListenSocket ? [.. others] : [first, .. others];
-        foreach (IPEndPoint place in opened.Select(OtherFamily).OfType<IPEndPoint>())
+        foreach (IPEndPoint endPoint in opened.Select(OtherFamily).OfType<IPEndPoint>())
         {
             try
             {
-                others.Add(Listen(place));
+                others.Add(Listen(endPoint));
             }
             catch (SocketException)
             {
@@ -39,18 +39,18 @@ internal static class OtherListeners
 
     private static IPEndPoint? OtherFamily(Socket socket)
     {
-        IPEndPoint place = (IPEndPoint)socket.LocalEndPoint!;
-        return place.Address.Equals(IPAddress.Any) ? new IPEndPoint(IPAddress.IPv6Any, place.Port)
-            : place.Address.Equals(IPAddress.IPv6Any) && !socket.DualMode ? new IPEndPoint(IPAddress.Any, place.Port)
+        IPEndPoint endPoint = (IPEndPoint)socket.LocalEndPoint!;
+        return endPoint.Address.Equals(IPAddress.Any) ? new IPEndPoint(IPAddress.IPv6Any, endPoint.Port)
+            : endPoint.Address.Equals(IPAddress.IPv6Any) && !socket.DualMode ? new IPEndPoint(IPAddress.Any, endPoint.Port)
             : null;
     }
 
-    private static Socket Listen(IPEndPoint place)
+    private static Socket Listen(IPEndPoint endPoint)
     {
-        Socket socket = new(place.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        Socket socket = new(endPoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            socket.Bind(place);
+            socket.Bind(endPoint);
             socket.Listen(ConnectionAcceptor.Backlog);
             return socket;
         }

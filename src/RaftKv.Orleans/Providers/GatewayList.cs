@@ -10,7 +10,7 @@ internal sealed class GatewayList(ProviderStore store, GatewayOptions options) :
     private readonly MembershipKeys _keys = new(store, store.ClusterId);
 
     // The revision of the roll call. It is reset to 0 once a silo has responded, because the store may later restart at a lower revision.
-    private long _calledAt;
+    private long _rollCallRevision;
 
     public TimeSpan MaxStaleness => options.GatewayListRefreshPeriod;
 
@@ -19,16 +19,17 @@ internal sealed class GatewayList(ProviderStore store, GatewayOptions options) :
     public Task InitializeGatewayListProvider() => InitializeGatewayListProviderAsync();
 
     public Task InitializeGatewayListProviderAsync(CancellationToken cancellationToken = default) => store.RetryAsync(
-        async () => _calledAt = await new RollCall(store, _keys, store.MembershipOptions).CallAsClientAsync(cancellationToken).ConfigureAwait(false),
+        async () =>
+            _rollCallRevision = await new RollCall(store, _keys, store.MembershipOptions).CallAsClientAsync(cancellationToken).ConfigureAwait(false),
         cancellationToken);
 
     public async Task<IList<Uri>> GetGateways()
     {
         long revision = await store.GetRevisionAsync(_keys.Version).ConfigureAwait(false);
         StoredTable table = new(_keys, await store.ListAsync(_keys.All).ConfigureAwait(false));
-        if (!table.HasAnswer(_calledAt))
+        if (!table.HasResponse(_rollCallRevision))
             return [];
-        _calledAt = 0;
+        _rollCallRevision = 0;
         return
         [
             .. table.Rows.Where(row => !row.PredatesRestore(revision)).Select(static row => row.Entry)

@@ -16,7 +16,7 @@ internal sealed class MembershipTable(ProviderStore store, SiloAddress? self) : 
 
     [SuppressMessage("Usage", "CA2213", Justification = "A token source without a timer holds nothing.")]
     private readonly CancellationTokenSource _stopping = new();
-    private Task? _answering;
+    private Task? _rollCallResponder;
 
     public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion);
 
@@ -24,11 +24,11 @@ internal sealed class MembershipTable(ProviderStore store, SiloAddress? self) : 
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
     {
         await store.WaitForClusterAsync(cancellationToken).ConfigureAwait(false);
-        if (self is null || _answering is not null)
+        if (self is null || _rollCallResponder is not null)
             return;
         RollCall rollCall = new(store, _keys, store.MembershipOptions);
         await store.RetryAsync(() => rollCall.EvictAbsentSilosAsync(self, cancellationToken), cancellationToken).ConfigureAwait(false);
-        _answering = Task.Run(() => rollCall.AnswerAsync(self, _stopping.Token), CancellationToken.None);
+        _rollCallResponder = Task.Run(() => rollCall.RespondAsync(self, _stopping.Token), CancellationToken.None);
     }
 
     public async Task<MembershipTableData> ReadAll()

@@ -18,7 +18,7 @@ namespace RaftKv.Orleans.Providers;
 /// </summary>
 internal sealed partial class ProviderStore(IServiceProvider services, RaftKvProviderOptions options)
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The store itself, for the steps of <see cref="RetryAsync"/>.</summary>
     public IKeyValueStore Store { get; } = services.GetRequiredKeyedService<IKeyValueStore>(options.StoreKey);
@@ -50,14 +50,14 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
         RequireOwnPort();
         TimeSpan timeout = MembershipOptions.MaxJoinAttemptTime;
         long start = TimeProvider.System.GetTimestamp();
-        for (string? logged = null; ;)
+        for (string? loggedReason = null; ;)
         {
             try
             {
                 await step().ConfigureAwait(false);
                 return;
             }
-            catch (Exception failure) when (TransientFailures.IsPassing(Store, failure))
+            catch (Exception failure) when (TransientFailures.IsTransient(Store, failure))
             {
                 string reason = StoreEnvironment.MemberOf(Store)?.Status.NotReadyReason ?? failure.Message;
                 if (TimeProvider.System.GetElapsedTime(start) >= timeout)
@@ -66,10 +66,10 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
                         $"Orleans cannot start, because the RaftKv cluster was not available within {timeout} (MaxJoinAttemptTime). {reason} "
                         + "If replicas wait for each other, start them in parallel.");
                 }
-                if (reason != logged)
-                    LogWaiting(Logger, logged = reason);
+                if (reason != loggedReason)
+                    LogWaiting(Logger, loggedReason = reason);
             }
-            await Task.Delay(Pause, TimeProvider.System, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(RetryDelay, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 

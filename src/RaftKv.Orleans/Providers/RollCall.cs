@@ -35,14 +35,14 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
         await EvictAsync(
             self, table => table.LiveRows.FirstOrDefault(row => row.PredatesRestore(revision) || self.IsSuccessorOf(row.Entry.SiloAddress)),
             "the store was restored or the silo has restarted", cancellationToken).ConfigureAwait(false);
-        long calledAt = await CallAsync(revision, cancellationToken).ConfigureAwait(false);
+        long callRevision = await CallAsync(revision, cancellationToken).ConfigureAwait(false);
         await EvictAsync(
-            self, table => table.HasAnswer(calledAt) ? null : table.LiveRows.FirstOrDefault(),
+            self, table => table.HasResponse(callRevision) ? null : table.LiveRows.FirstOrDefault(),
             $"no silo has written to this store for {_timeout}", cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Asks the silos, on behalf of an Orleans client, to show that they use this store.</summary>
-    /// <returns>The revision to pass to <see cref="StoredTable.HasAnswer"/>. A client that cannot write gets 0, and trusts the table.</returns>
+    /// <returns>The revision to pass to <see cref="StoredTable.HasResponse"/>. A client that cannot write gets 0, and trusts the table.</returns>
     public async Task<long> CallAsClientAsync(CancellationToken cancellationToken)
     {
         long revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
@@ -57,7 +57,7 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
     }
 
     /// <summary>Answers roll calls until the token is canceled or the store fails permanently.</summary>
-    public async Task AnswerAsync(SiloAddress self, CancellationToken stopping)
+    public async Task RespondAsync(SiloAddress self, CancellationToken stopping)
     {
         BackgroundTrace.Suppress();
         while (!stopping.IsCancellationRequested)
@@ -75,7 +75,7 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
             catch (Exception failure) when (failure is RaftKvException or CompactedException or ObjectDisposedException or OperationCanceledException)
             {
                 // Do not log the failure. Orleans' periodic heartbeat gets the same error and logs it.
-                if (!TransientFailures.IsPassing(_store, failure))
+                if (!TransientFailures.IsTransient(_store, failure))
                     return;
             }
             await Task.Delay(PauseMax, _time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -96,20 +96,20 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
     {
         if (!AwaitsSilo(await ReadAsync(cancellationToken).ConfigureAwait(false)))
             return revision;
-        long calledAt = (await _store.PutAsync(keys.RollCall, "", cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+        long callRevision = (await _store.PutAsync(keys.RollCall, "", cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
         long start = _time.GetTimestamp();
         for (int polls = 1; _time.GetElapsedTime(start) < _timeout; polls++)
         {
             await Task.Delay(Backoff.Delay(PauseMin, PauseMax, polls), _time, cancellationToken).ConfigureAwait(false);
             StoredTable table = await ReadAsync(cancellationToken).ConfigureAwait(false);
-            if (table.HasAnswer(calledAt))
+            if (table.HasResponse(callRevision))
                 return 0;
             if (!AwaitsSilo(table))
                 break;
             if (polls == PollsBeforeWarning)
                 LogWaiting(provider.Logger, _timeout);
         }
-        return calledAt;
+        return callRevision;
 
         bool AwaitsSilo(StoredTable table) => table.LiveRows.Any(row => !row.PredatesRestore(revision));
     }

@@ -32,7 +32,7 @@ internal sealed class StoredTable
     public IEnumerable<Row> LiveRows => Rows.Where(static row => row.Entry.Status != SiloStatus.Dead);
 
     /// <summary>Whether a live silo has written to this store after the given revision.</summary>
-    public bool HasAnswer(long calledAt) => LiveRows.Any(row => row.WrittenAt > calledAt);
+    public bool HasResponse(long callRevision) => LiveRows.Any(row => row.WrittenAt > callRevision);
 
     /// <param name="Entry">The row, with the time of its last heartbeat.</param>
     /// <param name="ETag">The row's ETag.</param>

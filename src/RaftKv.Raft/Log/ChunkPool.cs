@@ -7,7 +7,7 @@ internal sealed class ChunkPool
     // read or a few messages. The pool holds at most 128 KiB.
     private const int ChunksMax = 16;
 
-    private FreeList<EntryChunk> _free = new(ChunksMax);
+    private BoundedPool<EntryChunk> _free = new(ChunksMax);
 
     public EntryChunk Take(LogIndex first, long startBytes, long bytesMax)
     {

@@ -19,7 +19,7 @@ internal sealed class ConfigurationHistory
             _entries.Add(entry);
         }
         (Index, Current) = _entries[^1];
-        NoteIdentity();
+        UpdateIdentifiedAt();
     }
 
     public Configuration Current { get; private set; }
@@ -35,8 +35,8 @@ internal sealed class ConfigurationHistory
     {
         get
         {
-            NodeId[] founders = _entries[0].Configuration.Members();
-            return _entries[0].Index != LogIndex.Zero || _entries.Exists(entry => !entry.Configuration.Members().SequenceEqual(founders));
+            NodeId[] initialMembers = _entries[0].Configuration.Members();
+            return _entries[0].Index != LogIndex.Zero || _entries.Exists(entry => !entry.Configuration.Members().SequenceEqual(initialMembers));
         }
     }
 
@@ -45,7 +45,7 @@ internal sealed class ConfigurationHistory
         Invariant.Check(index > Index);
         _entries.Add(new ConfigurationEntry(index, configuration));
         (Index, Current) = _entries[^1];
-        NoteIdentity();
+        UpdateIdentifiedAt();
     }
 
     /// <summary>
@@ -57,7 +57,7 @@ internal sealed class ConfigurationHistory
         while (_entries[^1].Index >= index)
             _entries.RemoveAt(_entries.Count - 1);
         (Index, Current) = _entries[^1];
-        NoteIdentity();
+        UpdateIdentifiedAt();
         return _entries.Count < before;
     }
 
@@ -71,7 +71,7 @@ internal sealed class ConfigurationHistory
     }
 
     /// <summary>Whether a disk identity is known to be one that the member had earlier and has since replaced.</summary>
-    public bool IsFormer(NodeId node, long incarnation)
+    public bool IsFormerIncarnation(NodeId node, long incarnation)
     {
         if (Current.IncarnationOf(node) == incarnation)
             return false;
@@ -96,7 +96,7 @@ internal sealed class ConfigurationHistory
     {
         while (_entries.Count > 1 && _entries[1].Index <= newBase)
         {
-            Remember(_entries[0]);
+            RememberIncarnations(_entries[0]);
             _entries.RemoveAt(0);
         }
     }
@@ -107,29 +107,29 @@ internal sealed class ConfigurationHistory
         Invariant.Check(_entries[0].Index <= log.Base.Index && Index == _entries[^1].Index && Current == _entries[^1].Configuration);
         for (int i = 1; i < _entries.Count; i++)
             Invariant.Check(_entries[i].Index > _entries[i - 1].Index && _entries[i].Index > log.Base.Index);
-        int carried = 0;
+        int countInLog = 0;
         LogIndex first = LogIndex.Max(log.WindowFirst, log.Base.Index.Next);
         for (LogIndex index = first; index <= log.LastIndex; index = index.Next)
         {
             if (log[index].Kind != EntryKind.Configuration)
                 continue;
-            carried++;
+            countInLog++;
             bool isDecoded = ConfigurationCodec.TryDecode(log[index].Payload.Span, out Configuration configuration);
             Invariant.Check(isDecoded && configuration.Equals(At(index)));
         }
-        Invariant.Check(carried == CountAfter(first.Previous));
+        Invariant.Check(countInLog == CountAfter(first.Previous));
     }
 
     public void ResetTo(LogIndex newBase, Configuration configuration)
     {
-        _entries.ForEach(Remember);
+        _entries.ForEach(RememberIncarnations);
         _entries.Clear();
         _entries.Add(new ConfigurationEntry(newBase, configuration));
         (Index, Current) = _entries[^1];
-        NoteIdentity();
+        UpdateIdentifiedAt();
     }
 
-    private void NoteIdentity()
+    private void UpdateIdentifiedAt()
     {
         // Count only the configurations with the current identity. A group that was forced into a new cluster had a different one before.
         int first = _entries.Count;
@@ -138,7 +138,7 @@ internal sealed class ConfigurationHistory
         IdentifiedAt = first < _entries.Count ? _entries[first].Index : LogIndex.Zero;
     }
 
-    private void Remember(ConfigurationEntry entry)
+    private void RememberIncarnations(ConfigurationEntry entry)
     {
         foreach (MemberIncarnation incarnation in entry.Configuration.Incarnations)
         {

@@ -12,10 +12,10 @@ namespace RaftKv.Raft.Log;
 internal sealed class EntryChunk(ChunkPool pool)
 {
     public const int EntriesMax = 512;
-    private const int EntriesAtFirst = 8;
+    private const int InitialCapacity = 8;
 
-    private Entry[] _entries = new Entry[EntriesAtFirst];
-    private long[] _endBytes = new long[EntriesAtFirst];
+    private Entry[] _entries = new Entry[InitialCapacity];
+    private long[] _endBytes = new long[InitialCapacity];
     private int _pins;
     private bool _isReleased;
     private long _bytesMax;
@@ -48,14 +48,14 @@ internal sealed class EntryChunk(ChunkPool pool)
     {
         Invariant.Check(_pins > 0);
         _pins--;
-        Reuse();
+        RecycleIfUnused();
     }
 
     /// <summary>Releases the log's reference to the chunk.</summary>
     public void Release()
     {
         _isReleased = true;
-        Reuse();
+        RecycleIfUnused();
     }
 
     public void Add(Entry entry)
@@ -107,7 +107,7 @@ internal sealed class EntryChunk(ChunkPool pool)
         }
     }
 
-    private void Reuse()
+    private void RecycleIfUnused()
     {
         if (!_isReleased || _pins > 0)
             return;

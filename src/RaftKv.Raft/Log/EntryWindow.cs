@@ -23,9 +23,9 @@ internal sealed class EntryWindow(LogIndex last)
     public long EndBytes { get; private set; }
 
     /// <summary>The target size of the window, which determines the size of new chunks.</summary>
-    public long BytesWanted { private get; set; } = ChunkBytesMax;
+    public long TargetBytes { private get; set; } = ChunkBytesMax;
 
-    public bool Holds(LogIndex index) => index >= First && index < End;
+    public bool Contains(LogIndex index) => index >= First && index < End;
 
     public Entry this[LogIndex index]
     {
@@ -41,7 +41,7 @@ internal sealed class EntryWindow(LogIndex last)
         Invariant.Check(entry.Index == End);
         if (_last is null || _last.IsFull)
         {
-            _last = _pool.Take(End, EndBytes, Math.Clamp(BytesWanted / 2, ChunkBytesMin, ChunkBytesMax));
+            _last = _pool.Take(End, EndBytes, Math.Clamp(TargetBytes / 2, ChunkBytesMin, ChunkBytesMax));
             _chunks.Add(_last);
         }
         _last.Add(entry);
@@ -50,16 +50,16 @@ internal sealed class EntryWindow(LogIndex last)
 
     public void TruncateFrom(LogIndex index)
     {
-        int kept = _chunks.Count;
-        while (kept > 0 && _chunks[kept - 1].First >= index)
-            kept--;
+        int keptCount = _chunks.Count;
+        while (keptCount > 0 && _chunks[keptCount - 1].First >= index)
+            keptCount--;
         long endBytes = StartBytes;
-        Release(kept, _chunks.Count - kept);
-        if (kept > 0 && _chunks[^1].End > index)
+        Release(keptCount, _chunks.Count - keptCount);
+        if (keptCount > 0 && _chunks[^1].End > index)
         {
-            EntryChunk cut = _chunks[^1];
-            _chunks[^1] = cut.CopyOf((int)(index.Value - cut.First.Value));
-            cut.Release();
+            EntryChunk truncated = _chunks[^1];
+            _chunks[^1] = truncated.CopyOf((int)(index.Value - truncated.First.Value));
+            truncated.Release();
             _last = _chunks[^1];
         }
         End = index;
@@ -78,12 +78,12 @@ internal sealed class EntryWindow(LogIndex last)
     /// <param name="through">The last entry that may be evicted.</param>
     public void Shrink(long bytesMax, LogIndex through)
     {
-        int drop = 0;
-        while (drop < _chunks.Count && EndBytes - _chunks[drop].StartBytes > bytesMax && _chunks[drop].End.Previous <= through)
-            drop++;
-        if (drop == 0)
+        int dropCount = 0;
+        while (dropCount < _chunks.Count && EndBytes - _chunks[dropCount].StartBytes > bytesMax && _chunks[dropCount].End.Previous <= through)
+            dropCount++;
+        if (dropCount == 0)
             return;
-        Release(0, drop);
+        Release(0, dropCount);
         First = _chunks.Count == 0 ? End : _chunks[0].First;
     }
 
@@ -97,24 +97,24 @@ internal sealed class EntryWindow(LogIndex last)
     /// <summary>Returns an inclusive range of entries as one slice.</summary>
     /// <param name="first">The first index.</param>
     /// <param name="last">The last index.</param>
-    /// <param name="joined">The buffer to copy the entries to if they span chunks. It grows as needed.</param>
-    public EntrySlice Whole(LogIndex first, LogIndex last, ref Entry[] joined)
+    /// <param name="buffer">The buffer to copy the entries to if they span chunks. It grows as needed.</param>
+    public EntrySlice GetRange(LogIndex first, LogIndex last, ref Entry[] buffer)
     {
         EntrySlice slice = Slice(first, last, long.MaxValue / 2);
-        int wanted = (int)(last.Value - first.Value + 1);
-        if (slice.Entries.Length == wanted)
+        int count = (int)(last.Value - first.Value + 1);
+        if (slice.Entries.Length == count)
             return slice;
-        if (joined.Length < wanted)
-            joined = new Entry[wanted];
+        if (buffer.Length < count)
+            buffer = new Entry[count];
         int copied = 0;
         long bytes = 0;
         while (true)
         {
-            slice.Entries.CopyTo(joined.AsMemory(copied));
+            slice.Entries.CopyTo(buffer.AsMemory(copied));
             copied += slice.Entries.Length;
             bytes += slice.Bytes;
-            if (copied == wanted)
-                return new EntrySlice(joined.AsMemory(0, wanted), bytes, null);
+            if (copied == count)
+                return new EntrySlice(buffer.AsMemory(0, count), bytes, null);
             slice = Slice(new LogIndex(first.Value + copied), last, long.MaxValue / 2);
         }
     }
@@ -159,7 +159,7 @@ internal sealed class EntryWindow(LogIndex last)
 
     private (EntryChunk Chunk, int Offset) Find(LogIndex index)
     {
-        Invariant.Check(Holds(index));
+        Invariant.Check(Contains(index));
         if (index >= _last!.First)
             return (_last, (int)(index.Value - _last.First.Value));
         (int low, int high) = (0, _chunks.Count - 1);

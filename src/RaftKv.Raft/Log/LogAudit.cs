@@ -8,8 +8,8 @@ namespace RaftKv.Raft.Log;
 /// </summary>
 internal sealed class LogAudit
 {
-    private List<Seen> _before = [];
-    private List<Seen> _now = [];
+    private List<AuditedEntry> _previous = [];
+    private List<AuditedEntry> _current = [];
     private LogPosition _committed;
 
     /// <param name="log">The log.</param>
@@ -19,29 +19,29 @@ internal sealed class LogAudit
         log.Audit();
         // The entry that was committed at the last audit must still be in the log, unless it has been compacted.
         Invariant.Check(log.Base.Index >= _committed.Index || log.Contains(_committed));
-        _now.Clear();
+        _current.Clear();
         for (LogIndex index = log.WindowFirst; index <= log.LastIndex; index = index.Next)
-            _now.Add(new Seen(log[index], Checksum(log[index])));
-        foreach (ref readonly Seen seen in CollectionsMarshal.AsSpan(_before))
-            Compare(seen, log.WindowFirst);
-        (_before, _now) = (_now, _before);
+            _current.Add(new AuditedEntry(log[index], Checksum(log[index])));
+        foreach (ref readonly AuditedEntry previous in CollectionsMarshal.AsSpan(_previous))
+            Compare(previous, log.WindowFirst);
+        (_previous, _current) = (_current, _previous);
         if (log.TermAt(commit) is { } term)
             _committed = new LogPosition(term, commit);
     }
 
-    private void Compare(in Seen seen, LogIndex first)
+    private void Compare(in AuditedEntry previous, LogIndex first)
     {
-        long place = seen.Entry.Index.Value - first.Value;
-        if (place < 0 || place >= _now.Count)
+        long offset = previous.Entry.Index.Value - first.Value;
+        if (offset < 0 || offset >= _current.Count)
             return;
-        Seen now = _now[(int)place];
-        bool payloadIsAsItWas = now.Entry != seen.Entry || now.Checksum == seen.Checksum;
-        Invariant.Check(payloadIsAsItWas);
-        bool committedEntryStays = seen.Entry.Index > _committed.Index || now.Entry.Position == seen.Entry.Position;
+        AuditedEntry current = _current[(int)offset];
+        bool isPayloadUnchanged = current.Entry != previous.Entry || current.Checksum == previous.Checksum;
+        Invariant.Check(isPayloadUnchanged);
+        bool committedEntryStays = previous.Entry.Index > _committed.Index || current.Entry.Position == previous.Entry.Position;
         Invariant.Check(committedEntryStays);
     }
 
     private static uint Checksum(Entry entry) => Crc32C.Compute((uint)entry.Kind, entry.Payload.Span);
 
-    private readonly record struct Seen(Entry Entry, uint Checksum);
+    private readonly record struct AuditedEntry(Entry Entry, uint Checksum);
 }

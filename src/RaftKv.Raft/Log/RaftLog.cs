@@ -5,7 +5,7 @@ internal sealed class RaftLog
 {
     private readonly TermRuns _terms;
     private readonly EntryWindow _window;
-    private readonly List<Write> _writes = [];
+    private readonly List<PendingWrite> _writes = [];
     private LogIndex _handedOut;
 
     // The cumulative bytes through the commit index. It lags if the committed entry was evicted before it was committed.
@@ -54,7 +54,7 @@ internal sealed class RaftLog
 
     public LogPosition LastNotAbove(LogPosition limit) => _terms.LastNotAbove(limit);
 
-    public bool InWindow(LogIndex index) => _window.Holds(index);
+    public bool InWindow(LogIndex index) => _window.Contains(index);
 
     public Entry this[LogIndex index] => _window[index];
 
@@ -85,14 +85,14 @@ internal sealed class RaftLog
 
     /// <summary>Returns the entries that are not in any batch yet, and records them under a batch number.</summary>
     /// <param name="number">The batch's number.</param>
-    /// <param name="joined">The buffer to copy the entries to if they span chunks. It grows as needed.</param>
-    public EntrySlice TakeUnwritten(long number, ref Entry[] joined)
+    /// <param name="buffer">The buffer to copy the entries to if they span chunks. It grows as needed.</param>
+    public EntrySlice TakeUnwritten(long number, ref Entry[] buffer)
     {
         if (!HasUnwritten)
             return default;
-        EntrySlice entries = _window.Whole(_handedOut.Next, LastIndex, ref joined);
+        EntrySlice entries = _window.GetRange(_handedOut.Next, LastIndex, ref buffer);
         _handedOut = LastIndex;
-        _writes.Add(new Write(number, LastIndex));
+        _writes.Add(new PendingWrite(number, LastIndex));
         return entries;
     }
 
@@ -118,7 +118,7 @@ internal sealed class RaftLog
     {
         if (index == LastIndex)
             _committedBytes = _window.EndBytes;
-        else if (_window.Holds(index))
+        else if (_window.Contains(index))
             _committedBytes = _window.BytesThrough(index);
     }
 
@@ -132,7 +132,7 @@ internal sealed class RaftLog
     }
 
     /// <summary>Sets the target size of the window.</summary>
-    public void WantWindow(long bytes) => _window.BytesWanted = bytes;
+    public void SetWindowTarget(long bytes) => _window.TargetBytes = bytes;
 
     public void CompactTo(LogPosition newBase) => _terms.CompactTo(newBase);
 
@@ -167,5 +167,5 @@ internal sealed class RaftLog
             Invariant.Check(_writes[i].Last <= _handedOut && (i == 0 || _writes[i].Number > _writes[i - 1].Number));
     }
 
-    private readonly record struct Write(long Number, LogIndex Last);
+    private readonly record struct PendingWrite(long Number, LogIndex Last);
 }

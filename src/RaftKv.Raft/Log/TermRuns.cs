@@ -57,8 +57,8 @@ internal sealed class TermRuns
         Invariant.Check(Contains(newBase));
         while (_starts.Count > 0 && _starts[0].Index <= newBase.Index)
         {
-            bool runGoesOn = newBase.Index < (_starts.Count > 1 ? _starts[1].Index.Previous : Last);
-            if (runGoesOn)
+            bool runContinues = newBase.Index < (_starts.Count > 1 ? _starts[1].Index.Previous : Last);
+            if (runContinues)
             {
                 _starts[0] = new LogPosition(_starts[0].Term, newBase.Index.Next);
                 break;

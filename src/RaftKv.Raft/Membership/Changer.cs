@@ -79,7 +79,7 @@ public static class Changer
         if (!format.IsValid || !format.IsAtLeast(current.Format) || format == current.Format)
             return ChangeError.NoNewerFormat;
         MemberSets sets = new(current);
-        sets.Raise(format);
+        sets.SetFormat(format);
         next = sets.ToConfiguration(autoLeave: false);
         return ChangeError.None;
     }

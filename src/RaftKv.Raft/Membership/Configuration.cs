@@ -56,7 +56,7 @@ public sealed class Configuration : IEquatable<Configuration>
         Array.Sort(_addresses, (left, right) => left.Node.CompareTo(right.Node));
         AutoLeave = autoLeave;
         Format = format == default ? LogFormat.First : format;
-        if (Contradiction() is { } contradiction)
+        if (FindContradiction() is { } contradiction)
             throw new ArgumentException(contradiction);
     }
 
@@ -242,7 +242,7 @@ public sealed class Configuration : IEquatable<Configuration>
 
     private NodeId[][] Sets => [_voters, _votersOutgoing, _learners, _learnersNext, _joining, _witnesses];
 
-    private string? Contradiction() => ContradictionInSets() ?? ContradictionBetweenSets();
+    private string? FindContradiction() => ContradictionInSets() ?? ContradictionBetweenSets();
 
     private string? ContradictionInSets()
     {

@@ -30,17 +30,17 @@ public static class JointQuorum
     {
         if (voters.IsEmpty)
             return new LogIndex(long.MaxValue);
-        Span<long> held = voters.Length <= StackVoters ? stackalloc long[voters.Length] : new long[voters.Length];
+        Span<long> indexes = voters.Length <= StackVoters ? stackalloc long[voters.Length] : new long[voters.Length];
         for (int i = 0; i < voters.Length; i++)
         {
             // Insertion sort, because groups are small and this runs for every acknowledgement.
-            long next = HeldBy(voters[i], acks);
-            int place = i;
-            for (; place > 0 && held[place - 1] > next; place--)
-                held[place] = held[place - 1];
-            held[place] = next;
+            long next = AckedIndexOf(voters[i], acks);
+            int position = i;
+            for (; position > 0 && indexes[position - 1] > next; position--)
+                indexes[position] = indexes[position - 1];
+            indexes[position] = next;
         }
-        return new LogIndex(held[(voters.Length - 1) / 2]);
+        return new LogIndex(indexes[(voters.Length - 1) / 2]);
     }
 
     /// <summary>Returns the state of an election.</summary>
@@ -78,7 +78,7 @@ public static class JointQuorum
         return granted + missing >= majority ? Membership.VoteResult.Pending : Membership.VoteResult.Lost;
     }
 
-    private static long HeldBy(NodeId voter, ReadOnlySpan<Ack> acks)
+    private static long AckedIndexOf(NodeId voter, ReadOnlySpan<Ack> acks)
     {
         foreach (ref readonly Ack ack in acks)
         {

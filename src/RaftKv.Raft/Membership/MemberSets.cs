@@ -11,7 +11,7 @@ internal sealed class MemberSets
     private readonly SortedSet<NodeId> _witnesses;
     private readonly SortedList<NodeId, long> _incarnations = [];
     private readonly SortedList<NodeId, string> _addresses = [];
-    private readonly NodeId[] _before;
+    private readonly NodeId[] _originalMembers;
     private LogFormat _format;
     private long _identity;
     private bool _hasChanged;
@@ -19,7 +19,7 @@ internal sealed class MemberSets
     public MemberSets(Configuration configuration)
     {
         (_format, _identity, _hasChanged) = (configuration.Format, configuration.Identity, configuration.HasChanged);
-        _before = configuration.Members();
+        _originalMembers = configuration.Members();
         _voters = [.. configuration.Voters];
         _outgoing = [.. configuration.VotersOutgoing];
         _learners = [.. configuration.Learners];
@@ -70,7 +70,7 @@ internal sealed class MemberSets
         }
     }
 
-    public void Record(NodeId node, long incarnation) => _incarnations[node] = incarnation;
+    public void SetIncarnation(NodeId node, long incarnation) => _incarnations[node] = incarnation;
 
     /// <summary>
     /// Records a member's new disk, and takes its vote until it has caught up. Each set of voters loses at most this member, so the old and new
@@ -83,12 +83,12 @@ internal sealed class MemberSets
             Apply(new MemberChange(MemberChangeKind.Join, node));
         else if (_learnersNext.Contains(node))
             MakeLearner(node);
-        Record(node, incarnation);
+        SetIncarnation(node, incarnation);
     }
 
-    public void Raise(LogFormat format) => _format = format;
+    public void SetFormat(LogFormat format) => _format = format;
 
-    public void Identify(long identity, bool hasChanged) => (_identity, _hasChanged) = (identity, hasChanged);
+    public void SetIdentity(long identity, bool hasChanged) => (_identity, _hasChanged) = (identity, hasChanged);
 
     public void EnterJoint() => _outgoing.UnionWith(_voters);
 
@@ -117,7 +117,7 @@ internal sealed class MemberSets
             [.. incarnations], addresses, _format)
         {
             Identity = _identity,
-            HasChanged = _identity != 0 && (_hasChanged || !members.SetEquals(_before)),
+            HasChanged = _identity != 0 && (_hasChanged || !members.SetEquals(_originalMembers)),
         };
     }
 

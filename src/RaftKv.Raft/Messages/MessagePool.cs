@@ -8,10 +8,10 @@ internal sealed class MessagePool(RaftOptions options)
     // The pool size for each kind. It covers a group's messages in flight at typical latency. A larger pool would waste memory in idle groups.
     private const int MessagesMax = 128;
 
-    private FreeList<AppendRequest> _appends = new(MessagesMax);
-    private FreeList<AppendResponse> _acknowledgements = new(MessagesMax);
-    private FreeList<Heartbeat> _heartbeats = new(MessagesMax);
-    private FreeList<HeartbeatResponse> _echoes = new(MessagesMax);
+    private BoundedPool<AppendRequest> _appends = new(MessagesMax);
+    private BoundedPool<AppendResponse> _acknowledgements = new(MessagesMax);
+    private BoundedPool<Heartbeat> _heartbeats = new(MessagesMax);
+    private BoundedPool<HeartbeatResponse> _heartbeatResponses = new(MessagesMax);
 
     public AppendRequest Append(NodeId to, Term term, LogPosition previous, LogIndex commit, in EntrySlice slice)
     {
@@ -37,18 +37,18 @@ internal sealed class MessagePool(RaftOptions options)
         return message;
     }
 
-    public HeartbeatResponse Echo(NodeId to, Term term, long round)
+    public HeartbeatResponse HeartbeatAck(NodeId to, Term term, long round)
     {
-        HeartbeatResponse message = _echoes.Take() ?? new HeartbeatResponse(options);
+        HeartbeatResponse message = _heartbeatResponses.Take() ?? new HeartbeatResponse(options);
         message.Readdress(to, term);
         message.SetBody(round);
         return message;
     }
 
     /// <summary>Returns a message to the pool. Rare kinds are left to the garbage collector.</summary>
-    public void TakeBack(Message message)
+    public void Return(Message message)
     {
-        message.HandBack();
+        message.MarkReturned();
         switch (message)
         {
             case AppendRequest append:
@@ -61,8 +61,8 @@ internal sealed class MessagePool(RaftOptions options)
             case Heartbeat heartbeat:
                 _heartbeats.Add(heartbeat);
                 break;
-            case HeartbeatResponse echo:
-                _echoes.Add(echo);
+            case HeartbeatResponse response:
+                _heartbeatResponses.Add(response);
                 break;
             default:
                 break;

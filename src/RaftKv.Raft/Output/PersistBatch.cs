@@ -8,10 +8,10 @@ public sealed class PersistBatch
 {
     // The largest copy buffer that is kept for the next batch: 64 KiB of references, enough for a few messages of small entries. A larger buffer is
     // left to the garbage collector.
-    private const int JoinedMax = 16 * EntryChunk.EntriesMax;
+    private const int CopyBufferMax = 16 * EntryChunk.EntriesMax;
 
     private EntryChunk? _chunk;
-    private Entry[] _joined = [];
+    private Entry[] _copyBuffer = [];
 
     internal PersistBatch()
     {
@@ -31,18 +31,18 @@ public sealed class PersistBatch
     internal void Fill(long number, RaftLog log, HardState? hardState)
     {
         HardState = hardState;
-        EntrySlice slice = log.TakeUnwritten(number, ref _joined);
+        EntrySlice slice = log.TakeUnwritten(number, ref _copyBuffer);
         slice.Chunk?.Pin();
         (Entries, Bytes) = (slice.Entries, slice.Bytes);
         _chunk = slice.Chunk;
     }
 
-    internal void HandBack()
+    internal void Release()
     {
-        if (_joined.Length > JoinedMax)
-            _joined = [];
-        else if (_chunk is null && _joined.Length > 0)
-            Array.Clear(_joined);
+        if (_copyBuffer.Length > CopyBufferMax)
+            _copyBuffer = [];
+        else if (_chunk is null && _copyBuffer.Length > 0)
+            Array.Clear(_copyBuffer);
         _chunk?.Unpin();
         _chunk = null;
         Entries = default;

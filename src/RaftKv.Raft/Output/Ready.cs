@@ -13,63 +13,63 @@ namespace RaftKv.Raft;
 /// </remarks>
 public sealed class Ready
 {
-    private readonly Outbox _owner;
+    private readonly ReadyOutbox _owner;
     private PersistBatch? _batch;
-    private bool _persists;
-    private Batch<Message> _now;
-    private Batch<Message> _afterPersist;
+    private bool _hasPersist;
+    private ReusableList<Message> _sendNow;
+    private ReusableList<Message> _afterPersist;
     private ReadOnlyMemory<Entry> _apply;
     private EntryChunk? _applyChunk;
-    private ReadyExtras? _answers;
-    private bool _isHandedBack;
+    private ReadyExtras? _extras;
+    private bool _isReturned;
     private long _number;
 
-    internal Ready(Outbox owner) => _owner = owner;
+    internal Ready(ReadyOutbox owner) => _owner = owner;
 
     /// <summary>The number to pass to <see cref="RaftCore.Persisted"/>. Numbers start at 1 and have no gaps.</summary>
-    public long Number => Held._number;
+    public long Number => Validated._number;
 
     /// <summary>The data to write, or null if there is none.</summary>
-    public PersistBatch? Persist => Held._persists ? _batch : null;
+    public PersistBatch? Persist => Validated._hasPersist ? _batch : null;
 
     /// <summary>Messages that may be sent immediately, in parallel with the write (thesis 10.2.1).</summary>
-    public ReadOnlyMemory<Message> SendNow => Held._now.Items;
+    public ReadOnlyMemory<Message> SendNow => Validated._sendNow.Items;
 
     /// <summary>
     /// Messages, such as votes and acknowledgements, that must not be sent until this and every earlier <see cref="Persist"/> is durable.
     /// </summary>
-    public ReadOnlyMemory<Message> SendAfterPersist => Held._afterPersist.Items;
+    public ReadOnlyMemory<Message> SendAfterPersist => Validated._afterPersist.Items;
 
     /// <summary>Entries to apply, in order. They are committed and locally durable. Each is delivered exactly once between restarts.</summary>
-    public ReadOnlyMemory<Entry> Apply => Held._apply;
+    public ReadOnlyMemory<Entry> Apply => Validated._apply;
 
     /// <summary>Ranges to read from the log on disk. Pass the results to <see cref="RaftCore.LogRead"/>.</summary>
-    public ReadOnlyMemory<LogRange> ReadLog => Held._answers?.Ranges ?? default;
+    public ReadOnlyMemory<LogRange> ReadLog => Validated._extras?.Ranges ?? default;
 
     /// <summary>Snapshots to fetch from the leader, because it has compacted entries that this member needs.</summary>
-    public ReadOnlyMemory<SnapshotOrder> Snapshots => Held._answers?.Snapshots ?? default;
+    public ReadOnlyMemory<SnapshotOrder> Snapshots => Validated._extras?.Snapshots ?? default;
 
     /// <summary>The results of <see cref="RaftCore.Read"/>.</summary>
-    public ReadOnlyMemory<ReadResult> Reads => Held._answers?.Reads ?? default;
+    public ReadOnlyMemory<ReadResult> Reads => Validated._extras?.Reads ?? default;
 
     /// <summary>The results of forwarded proposals.</summary>
-    public ReadOnlyMemory<ProposalResult> Proposals => Held._answers?.Proposals ?? default;
+    public ReadOnlyMemory<ProposalResult> Proposals => Validated._extras?.Proposals ?? default;
 
     /// <summary>Notifications for observers. The protocol does not depend on their handling.</summary>
-    public ReadOnlyMemory<RaftEvent> Events => Held._answers?.Events ?? default;
+    public ReadOnlyMemory<RaftEvent> Events => Validated._extras?.Events ?? default;
 
     /// <summary>Whether it has no messages, results or events yet.</summary>
-    internal bool IsEmpty => _now.Count == 0 && _afterPersist.Count == 0 && _answers is null or { IsEmpty: true };
+    internal bool IsEmpty => _sendNow.Count == 0 && _afterPersist.Count == 0 && _extras is null or { IsEmpty: true };
 
-    internal ReadyExtras Answers => _answers ??= new ReadyExtras();
+    internal ReadyExtras Extras => _extras ??= new ReadyExtras();
 
-    private Ready Held => _isHandedBack
+    private Ready Validated => _isReturned
         ? throw new InvalidOperationException($"This {nameof(Ready)} was already returned to the Raft core, and can no longer be used.")
         : this;
 
-    internal bool BelongsTo(Outbox outbox) => _owner == outbox;
+    internal bool BelongsTo(ReadyOutbox outbox) => _owner == outbox;
 
-    internal void Send(Message message) => _now.Add(message);
+    internal void Send(Message message) => _sendNow.Add(message);
 
     internal void SendAfterPersisting(Message message) => _afterPersist.Add(message);
 
@@ -77,10 +77,10 @@ public sealed class Ready
     internal void ReleaseAfterPersist()
     {
         if (_afterPersist.Count > 0)
-            _now.MoveFrom(ref _afterPersist);
+            _sendNow.MoveFrom(ref _afterPersist);
     }
 
-    internal void Begin() => _isHandedBack = false;
+    internal void Begin() => _isReturned = false;
 
     internal void SetNumber(long number) => _number = number;
 
@@ -88,7 +88,7 @@ public sealed class Ready
     {
         _batch ??= new PersistBatch();
         _batch.Fill(_number, log, hardState);
-        _persists = true;
+        _hasPersist = true;
     }
 
     internal void SetApply(in EntrySlice page)
@@ -101,26 +101,26 @@ public sealed class Ready
     /// <summary>Discards the collected messages and results.</summary>
     internal void Clear()
     {
-        _now.Clear();
+        _sendNow.Clear();
         _afterPersist.Clear();
-        _answers?.Clear();
+        _extras?.Clear();
     }
 
     /// <summary>Releases the contents for reuse, after the caller has finished with them.</summary>
-    internal void HandBack(MessagePool messages)
+    internal void Release(MessagePool messages)
     {
-        _ = Held;
-        foreach (Message message in _now.Span)
-            messages.TakeBack(message);
+        _ = Validated;
+        foreach (Message message in _sendNow.Span)
+            messages.Return(message);
         foreach (Message message in _afterPersist.Span)
-            messages.TakeBack(message);
+            messages.Return(message);
         Clear();
-        if (_persists)
-            _batch!.HandBack();
-        _persists = false;
+        if (_hasPersist)
+            _batch!.Release();
+        _hasPersist = false;
         _applyChunk?.Unpin();
         _applyChunk = null;
         _apply = default;
-        _isHandedBack = true;
+        _isReturned = true;
     }
 }

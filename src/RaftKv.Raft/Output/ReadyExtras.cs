@@ -3,11 +3,11 @@ namespace RaftKv.Raft;
 /// <summary>The rarely used parts of a <see cref="Ready"/>, stored separately so that a typical Ready stays small.</summary>
 internal sealed class ReadyExtras
 {
-    private Batch<LogRange> _ranges;
-    private Batch<SnapshotOrder> _snapshots;
-    private Batch<ReadResult> _reads;
-    private Batch<ProposalResult> _proposals;
-    private Batch<RaftEvent> _events;
+    private ReusableList<LogRange> _ranges;
+    private ReusableList<SnapshotOrder> _snapshots;
+    private ReusableList<ReadResult> _reads;
+    private ReusableList<ProposalResult> _proposals;
+    private ReusableList<RaftEvent> _events;
 
     public bool IsEmpty => (_ranges.Count | _snapshots.Count | _reads.Count | _proposals.Count | _events.Count) == 0;
 

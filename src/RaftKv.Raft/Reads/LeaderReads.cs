@@ -7,45 +7,45 @@ namespace RaftKv.Raft.Reads;
 internal sealed class LeaderReads
 {
     private List<LeaderRead> _waiting = [];
-    private List<LeaderRead> _asked = [];
+    private List<LeaderRead> _inFlight = [];
 
     // The reads that the last round served. The next round reuses the list.
     private List<LeaderRead> _served = [];
-    private readonly List<LeaderRead> _none = [];
-    private long _askedRound;
-    private LogIndex _askedIndex;
+    private readonly List<LeaderRead> _empty = [];
+    private long _inFlightRound;
+    private LogIndex _inFlightIndex;
 
-    public int Count => _waiting.Count + _asked.Count;
+    public int Count => _waiting.Count + _inFlight.Count;
 
     /// <summary>Whether reads are waiting and no round is in flight.</summary>
-    public bool CanStart => _waiting.Count > 0 && _asked.Count == 0;
+    public bool CanStart => _waiting.Count > 0 && _inFlight.Count == 0;
 
     public void Add(LeaderRead read) => _waiting.Add(read);
 
     /// <summary>Assigns all waiting reads to a new round, with the current commit index as their read index.</summary>
     public void Start(long round, LogIndex commit)
     {
-        Invariant.Check(_asked.Count == 0);
-        (_asked, _waiting) = (_waiting, _asked);
-        _askedRound = round;
-        _askedIndex = commit;
+        Invariant.Check(_inFlight.Count == 0);
+        (_inFlight, _waiting) = (_waiting, _inFlight);
+        _inFlightRound = round;
+        _inFlightIndex = commit;
     }
 
     /// <summary>Returns the reads that a confirmed round serves, if any, and their read index. The list is valid until the next call.</summary>
     public (List<LeaderRead> Reads, LogIndex Index) Confirmed(long round)
     {
-        if (_asked.Count == 0 || round < _askedRound)
-            return (_none, default);
+        if (_inFlight.Count == 0 || round < _inFlightRound)
+            return (_empty, default);
         _served.Clear();
-        (_served, _asked) = (_asked, _served);
-        return (_served, _askedIndex);
+        (_served, _inFlight) = (_inFlight, _served);
+        return (_served, _inFlightIndex);
     }
 
     /// <summary>Removes and returns all reads. Used when the leader steps down.</summary>
     public List<LeaderRead> TakeAll()
     {
-        List<LeaderRead> all = [.. _asked, .. _waiting];
-        _asked.Clear();
+        List<LeaderRead> all = [.. _inFlight, .. _waiting];
+        _inFlight.Clear();
         _waiting.Clear();
         return all;
     }

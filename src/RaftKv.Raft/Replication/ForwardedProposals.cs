@@ -1,10 +1,10 @@
 namespace RaftKv.Raft.Replication;
 
 /// <summary>A follower's proposals that wait to be forwarded, or that wait for the leader's response.</summary>
-internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
+internal sealed class ForwardedProposals(int countMax, int timeoutTicks)
 {
     private readonly List<Proposal> _unsent = [];
-    private readonly List<Awaited> _awaited = [];
+    private readonly List<SentProposal> _awaited = [];
     private long _now;
 
     public bool IsEmpty => _unsent.Count + _awaited.Count == 0;
@@ -36,12 +36,12 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
         _unsent.CopyTo(0, batch, 0, count);
         _unsent.RemoveRange(0, count);
         foreach (Proposal proposal in batch)
-            _awaited.Add(new Awaited(proposal.RequestId, _now));
+            _awaited.Add(new SentProposal(proposal.RequestId, _now));
         return batch;
     }
 
     /// <summary>Records a result. Returns false if no result was expected for this ID.</summary>
-    public bool Answered(long requestId)
+    public bool TryComplete(long requestId)
     {
         for (int i = 0; i < _awaited.Count; i++)
         {
@@ -57,13 +57,13 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
     public IReadOnlyList<long> Tick()
     {
         _now++;
-        int late = 0;
-        while (late < _awaited.Count && _now - _awaited[late].Since >= giveUpTicks)
-            late++;
-        if (late == 0)
+        int timedOutCount = 0;
+        while (timedOutCount < _awaited.Count && _now - _awaited[timedOutCount].SentAt >= timeoutTicks)
+            timedOutCount++;
+        if (timedOutCount == 0)
             return [];
-        List<long> ids = _awaited.GetRange(0, late).ConvertAll(awaited => awaited.RequestId);
-        _awaited.RemoveRange(0, late);
+        List<long> ids = _awaited.GetRange(0, timedOutCount).ConvertAll(awaited => awaited.RequestId);
+        _awaited.RemoveRange(0, timedOutCount);
         return ids;
     }
 
@@ -83,5 +83,5 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
         return ids;
     }
 
-    private readonly record struct Awaited(long RequestId, long Since);
+    private readonly record struct SentProposal(long RequestId, long SentAt);
 }

@@ -14,7 +14,7 @@ internal sealed class PeerAvailability
     public bool IsDown { get; private set; }
 
     /// <summary>Records that the peer has timed out or its process is gone. It counts as down until it responds and completes a round.</summary>
-    public void Lost() => (IsDown, _isLost) = (true, true);
+    public void MarkLost() => (IsDown, _isLost) = (true, true);
 
     public void Responded() => _isLost = false;
 

@@ -17,7 +17,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
 
     public LogIndex Next { get; private set; } = next;
 
-    public Inflight Inflight { get; } = new(options.InflightMessagesMax, options.InflightBytesMax);
+    public InflightWindow Inflight { get; } = new(options.InflightMessagesMax, options.InflightBytesMax);
 
     /// <summary>Whether the peer is a witness in the current configuration.</summary>
     public bool IsWitness { get; set; }
@@ -32,13 +32,13 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public bool WasActive { get; set; }
 
     /// <summary>Whether the peer has responded within the last one to two election timeouts.</summary>
-    public bool IsHeard => Active || WasActive;
+    public bool IsRecentlyActive => Active || WasActive;
 
     /// <summary>The tick of the peer's last response. If there is none, the tick at which the leader began to wait.</summary>
-    public long SilentSince { get; set; }
+    public long LastContactAt { get; set; }
 
     /// <summary>Whether the peer has responded since this leader was elected or resumed from quiescence.</summary>
-    public bool HasAnswered { get; set; }
+    public bool HasResponded { get; set; }
 
     /// <summary>The last confirmation round that the peer echoed.</summary>
     public long Round { get; set; }
@@ -56,7 +56,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public LogIndex MatchAtHeartbeat { get; set; }
 
     /// <summary>The number of heartbeats since the peer's last snapshot report.</summary>
-    public int SnapshotSilence { get; set; }
+    public int HeartbeatsSinceReport { get; set; }
 
     /// <summary>How long the peer takes to acknowledge entries.</summary>
     public WriteLatency Latency => _latency;
@@ -87,8 +87,8 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     /// <summary>Records that the peer's log is durable up to an index. Returns true if <see cref="Match"/> advanced.</summary>
     public bool Acknowledged(LogIndex match)
     {
-        bool news = match > Match;
-        if (news)
+        bool hasAdvanced = match > Match;
+        if (hasAdvanced)
         {
             Match = match;
             _latency.Completed();
@@ -97,35 +97,35 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
             Become(PeerState.Replicate);
         Next = LogIndex.Max(Next, Match.Next);
         Inflight.FreeThrough(Match);
-        return news;
+        return hasAdvanced;
     }
 
     /// <summary>
     /// Handles the rejection of an append that followed <paramref name="previous"/>, by moving <see cref="Next"/> back (Raft 5.3). Returns false if
     /// the rejection is stale.
     /// </summary>
-    public bool Rejected(LogIndex previous, LogIndex shared)
+    public bool Rejected(LogIndex previous, LogIndex matchHint)
     {
         if (State == PeerState.Snapshot || previous <= Match)
             return false;
         if (State == PeerState.Replicate)
         {
             Become(PeerState.Probe);
-            Next = LogIndex.Max(Match.Next, LogIndex.Min(previous, shared.Next));
+            Next = LogIndex.Max(Match.Next, LogIndex.Min(previous, matchHint.Next));
             return true;
         }
         if (Next.Previous != previous)
             return false;
-        Next = LogIndex.Max(Match.Next, LogIndex.Min(previous, shared.Next));
+        Next = LogIndex.Max(Match.Next, LogIndex.Min(previous, matchHint.Next));
         ProbeSent = false;
         return true;
     }
 
     /// <summary>Pauses replication until the peer has a snapshot.</summary>
-    public void NeedsSnapshot()
+    public void BeginSnapshot()
     {
         Become(PeerState.Snapshot);
-        SnapshotSilence = 0;
+        HeartbeatsSinceReport = 0;
     }
 
     /// <summary>Resumes probing after a snapshot failed or timed out.</summary>

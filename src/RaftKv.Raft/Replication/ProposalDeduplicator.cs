@@ -7,49 +7,49 @@ namespace RaftKv.Raft.Replication;
 internal sealed class ProposalDeduplicator
 {
     // The most sessions to track. A restarted member has a new session, but messages from its earlier sessions may still be in flight.
-    private const int RunsMax = 64;
+    private const int SessionsMax = 64;
 
-    private readonly List<Run> _runs = [];
+    private readonly List<TrackedSession> _sessions = [];
 
-    public bool TryTake(NodeId origin, long session, long requestId)
+    public bool TryMarkSeen(NodeId origin, long session, long requestId)
     {
-        Run run = Find(origin, session) is { } place ? Latest(place) : Begin(origin, session);
-        return run.Window.TryTake(requestId);
+        TrackedSession tracked = Find(origin, session) is { } index ? MoveToEnd(index) : Begin(origin, session);
+        return tracked.Window.TryMarkSeen(requestId);
     }
 
     /// <summary>Whether a proposal was seen, or belongs to a session that may have been evicted.</summary>
-    public bool MayHaveTaken(NodeId origin, long session, long requestId) =>
-        Find(origin, session) is { } place ? _runs[place].Window.MayHaveTaken(requestId) : _runs.Count == RunsMax;
+    public bool MayHaveSeen(NodeId origin, long session, long requestId) =>
+        Find(origin, session) is { } index ? _sessions[index].Window.MayHaveSeen(requestId) : _sessions.Count == SessionsMax;
 
     private int? Find(NodeId origin, long session)
     {
-        for (int i = _runs.Count - 1; i >= 0; i--)
+        for (int i = _sessions.Count - 1; i >= 0; i--)
         {
-            if (_runs[i].Origin == origin && _runs[i].Session == session)
+            if (_sessions[i].Origin == origin && _sessions[i].Session == session)
                 return i;
         }
         return null;
     }
 
     // Moves a session to the end of the list, so that the least recently used session is evicted first.
-    private Run Latest(int place)
+    private TrackedSession MoveToEnd(int index)
     {
-        Run run = _runs[place];
-        if (place == _runs.Count - 1)
-            return run;
-        _runs.RemoveAt(place);
-        _runs.Add(run);
-        return run;
+        TrackedSession tracked = _sessions[index];
+        if (index == _sessions.Count - 1)
+            return tracked;
+        _sessions.RemoveAt(index);
+        _sessions.Add(tracked);
+        return tracked;
     }
 
-    private Run Begin(NodeId origin, long session)
+    private TrackedSession Begin(NodeId origin, long session)
     {
-        if (_runs.Count == RunsMax)
-            _runs.RemoveAt(0);
-        Run run = new(origin, session, new RequestWindow());
-        _runs.Add(run);
-        return run;
+        if (_sessions.Count == SessionsMax)
+            _sessions.RemoveAt(0);
+        TrackedSession tracked = new(origin, session, new RequestWindow());
+        _sessions.Add(tracked);
+        return tracked;
     }
 
-    private sealed record Run(NodeId Origin, long Session, RequestWindow Window);
+    private sealed record TrackedSession(NodeId Origin, long Session, RequestWindow Window);
 }

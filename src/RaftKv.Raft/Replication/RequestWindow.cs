@@ -6,11 +6,11 @@ internal sealed class RequestWindow
     private const int Size = 65_536;
     private const int WordBits = 64;
 
-    private readonly ulong[] _taken = new ulong[Size / WordBits];
+    private readonly ulong[] _seen = new ulong[Size / WordBits];
     private long _highest = -1;
 
     /// <summary>Marks an ID as seen. Returns false if it was already seen, or is too old to be tracked.</summary>
-    public bool TryTake(long requestId)
+    public bool TryMarkSeen(long requestId)
     {
         if (requestId < 0 || requestId <= _highest - Size)
             return false;
@@ -26,19 +26,19 @@ internal sealed class RequestWindow
     }
 
     /// <summary>Whether an ID was seen, or is too old to be tracked.</summary>
-    public bool MayHaveTaken(long requestId) =>
+    public bool MayHaveSeen(long requestId) =>
         requestId <= _highest && (requestId <= _highest - Size || (Word(requestId) & Bit(requestId)) != 0);
 
     private static ulong Bit(long requestId) => 1UL << (int)(requestId % WordBits);
 
-    private ref ulong Word(long requestId) => ref _taken[requestId / WordBits % _taken.Length];
+    private ref ulong Word(long requestId) => ref _seen[requestId / WordBits % _seen.Length];
 
     // Clears the bits of skipped IDs, which still hold values from the previous pass through the ring.
     private void ForgetBetween(long highest, long requestId)
     {
         if (requestId - Size >= highest)
         {
-            _taken.AsSpan().Clear();
+            _seen.AsSpan().Clear();
             return;
         }
         for (long id = requestId; id > highest; id--)

@@ -27,22 +27,22 @@ internal static class AppendHandler
         }
         if (protocol.IsFull && !request.Entries.IsEmpty)
             return ReceiveStatus.NoRoom;
-        LogIndex last = Take(protocol, request);
-        protocol.Shares(last);
+        LogIndex last = AppendEntries(protocol, request);
+        protocol.RecordMatch(last);
         protocol.CommitTo(LogIndex.Min(request.Commit, last));
         Acknowledge(protocol, request, last);
         return ReceiveStatus.Accepted;
     }
 
-    private static LogIndex Take(Protocol protocol, AppendRequest request)
+    private static LogIndex AppendEntries(Protocol protocol, AppendRequest request)
     {
         ReadOnlySpan<Entry> entries = request.Entries.Span;
-        int known = 0;
-        while (known < entries.Length && IsKnown(protocol, entries[known].Position))
-            known++;
-        if (known < entries.Length && entries[known].Index <= protocol.Log.LastIndex)
-            protocol.TruncateFrom(entries[known].Index);
-        foreach (Entry entry in entries[known..])
+        int knownCount = 0;
+        while (knownCount < entries.Length && IsKnown(protocol, entries[knownCount].Position))
+            knownCount++;
+        if (knownCount < entries.Length && entries[knownCount].Index <= protocol.Log.LastIndex)
+            protocol.TruncateFrom(entries[knownCount].Index);
+        foreach (Entry entry in entries[knownCount..])
             protocol.Append(entry);
         return new LogIndex(request.Previous.Index.Value + entries.Length);
     }
@@ -51,7 +51,7 @@ internal static class AppendHandler
         position.Index <= protocol.Commit || protocol.Log.Contains(position);
 
     private static void Acknowledge(Protocol protocol, AppendRequest request, LogIndex match) =>
-        protocol.Promise(protocol.Messages.Acknowledge(request.From, protocol.Term, match));
+        protocol.SendAfterPersist(protocol.Messages.Acknowledge(request.From, protocol.Term, match));
 
     private static void Reject(Protocol protocol, AppendRequest request) =>
         protocol.Send(new AppendRejection

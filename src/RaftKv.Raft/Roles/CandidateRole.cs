@@ -9,7 +9,7 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
     private const int SplitTicks = 2;
 
     // The best other candidate in this term, or null if none is known.
-    private Contender? _rival;
+    private CandidateRank? _rival;
 
     private int _flushTicks;
 
@@ -27,7 +27,7 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
                 continue;
             // The request reports the last log position, so it must wait until the log is durable. Otherwise a crash could shorten the log after it
             // won votes, and the leader could lack committed entries (Raft 5.4.1).
-            Protocol.Promise(new VoteRequest
+            Protocol.SendAfterPersist(new VoteRequest
             {
                 Header = Protocol.HeaderTo(member),
                 Last = Protocol.Log.Last,
@@ -46,13 +46,13 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
         if (!Protocol.IsVoteDurable && ++_flushTicks > 1)
             return;
         base.Tick();
-        bool isBest = _rival is { } rival && new Contender(Protocol.Self, Protocol.Log.Last).Beats(rival);
+        bool isBest = _rival is { } rival && new CandidateRank(Protocol.Self, Protocol.Log.Last).Beats(rival);
         if (Protocol.Role == this && isBest && Ticks >= SplitTicks + ExtraTicks + Protocol.Options.ElectionDelayTicks)
             Campaign();
     }
 
     /// <summary>Records another candidate in the same term.</summary>
-    public void NoteRival(Contender rival) => _rival = _rival is { } best && best.Beats(rival) ? best : rival;
+    public void RecordRival(CandidateRank rival) => _rival = _rival is { } best && best.Beats(rival) ? best : rival;
 
     public override void Persisted()
     {

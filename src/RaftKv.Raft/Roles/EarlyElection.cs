@@ -6,20 +6,20 @@ namespace RaftKv.Raft.Roles;
 /// <remarks>
 /// The evidence only makes this member drop its leader. Voters that still receive heartbeats ignore its pre-vote requests, so false evidence at a
 /// minority cannot depose the leader. All voters with evidence request pre-votes at once. To avoid a split vote, each grants them only to the best
-/// <see cref="Contender"/> that it knows. Traces: leader_gone and related traces.
+/// <see cref="CandidateRank"/> that it knows. Traces: leader_gone and related traces.
 /// </remarks>
 internal sealed class EarlyElection(Protocol protocol)
 {
     // The leader that is gone. It is reset when a leader's message arrives or a new term begins.
-    private NodeId _gone;
+    private NodeId _goneLeader;
     private long _campaignAt;
-    private Contender? _best;
+    private CandidateRank? _best;
 
     /// <summary>
     /// Whether an early election is in progress. It lasts until voters without evidence, such as those of an earlier release, have timed out too.
     /// After that the usual rules apply, because the best candidate may be unable to win.
     /// </summary>
-    public bool IsRunning => _gone != NodeId.None && protocol.Now <= _campaignAt + protocol.Options.ElectionTicks + 1;
+    public bool IsRunning => _goneLeader != NodeId.None && protocol.Now <= _campaignAt + protocol.Options.ElectionTicks + 1;
 
     /// <summary>
     /// Whether it is time to campaign, because <see cref="RaftOptions.ElectionDelayTicks"/> have just passed since the evidence arrived.
@@ -33,28 +33,28 @@ internal sealed class EarlyElection(Protocol protocol)
     public void Report(NodeId peer)
     {
         // Request pre-votes again. A voter that does not campaign, such as a witness, may have detected the loss since the last request.
-        if (IsRunning && peer == _gone)
+        if (IsRunning && peer == _goneLeader)
             (protocol.Role as PreCandidateRole)?.RequestFromAll();
         if (!IsAllowed || protocol.Role.Kind != Role.Follower || protocol.Leader == NodeId.None || peer != protocol.Leader)
             return;
-        protocol.Quiescence.Disturb();
+        protocol.Quiescence.RecordActivity();
         protocol.LostLeader = peer;
-        (_gone, _campaignAt, _best) = (peer, protocol.Now + protocol.Options.ElectionDelayTicks, null);
+        (_goneLeader, _campaignAt, _best) = (peer, protocol.Now + protocol.Options.ElectionDelayTicks, null);
         protocol.Become(IsDue && protocol.MayLead ? Role.PreCandidate : Role.Follower, protocol.Term, NodeId.None);
     }
 
-    public void End() => _gone = NodeId.None;
+    public void End() => _goneLeader = NodeId.None;
 
     /// <summary>Whether the sender is the best candidate that this member knows. If it is, this member ends its own campaign.</summary>
     public bool YieldsTo(PreVoteRequest request)
     {
         if (!IsRunning || request.Term != protocol.Term.Next)
             return true;
-        Contender rival = new(request.From, request.Last);
-        if (protocol.Role is PreCandidateRole own && new Contender(protocol.Self, protocol.Log.Last).Beats(rival))
+        CandidateRank rival = new(request.From, request.Last);
+        if (protocol.Role is PreCandidateRole preCandidate && new CandidateRank(protocol.Self, protocol.Log.Last).Beats(rival))
         {
             // Ask the rival again. It ignored the first request if it had not yet detected the loss of the leader.
-            own.RequestFrom(rival.Id);
+            preCandidate.RequestFrom(rival.Id);
             return false;
         }
         if (_best is { } best && best.Beats(rival))

@@ -17,27 +17,27 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         Protocol.Options.CheckQuorum && Protocol.Leader != NodeId.None && _ticksSinceContact < Protocol.Options.ElectionTicks;
 
     /// <summary>Restarts the election timeout, after a message from the leader or a granted vote (Raft 5.2).</summary>
-    public void Heard() => _ticksSinceContact = 0;
+    public void ResetElectionTimer() => _ticksSinceContact = 0;
 
     // Restarts the election timeout, because silence during quiescence does not mean that the leader failed.
-    public override void Woke() => Heard();
+    public override void OnWake() => ResetElectionTimer();
 
     public override void Leave()
     {
         DropReads(_reads.TakeAll());
-        AnswerProposals(_proposals.TakeUnsentIds(), ProposeStatus.NoLeader);
-        AnswerProposals(_proposals.TakeAwaited(), ProposeStatus.Unknown);
+        CompleteProposals(_proposals.TakeUnsentIds(), ProposeStatus.NoLeader);
+        CompleteProposals(_proposals.TakeAwaited(), ProposeStatus.Unknown);
     }
 
-    public override void LeaderKnown() => _reads.LeaderChanged();
+    public override void OnLeaderChanged() => _reads.LeaderChanged();
 
     public override void Tick()
     {
         DropReads(_reads.Tick());
-        AnswerProposals(_proposals.Tick(), ProposeStatus.Unknown);
+        CompleteProposals(_proposals.Tick(), ProposeStatus.Unknown);
         // Pause the election timeout during the flush, because the candidate cannot win before this member's vote has been sent.
         if (Protocol.Leader == NodeId.None && !Protocol.IsVoteDurable)
-            Heard();
+            ResetElectionTimer();
         _ticksSinceContact++;
         if (_ticksSinceContact < Protocol.ElectionTimeout && !Protocol.EarlyElection.IsDue)
             return;
@@ -56,13 +56,13 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         switch (message.Kind)
         {
             case MessageKind.AppendRequest:
-                HeardFrom(message.From);
+                OnLeaderContact(message.From);
                 return AppendHandler.Receive(Protocol, (AppendRequest)message);
             case MessageKind.Heartbeat:
-                HeardFrom(message.From);
+                OnLeaderContact(message.From);
                 return Receive((Heartbeat)message);
             case MessageKind.SnapshotOffer:
-                HeardFrom(message.From);
+                OnLeaderContact(message.From);
                 Protocol.SnapshotReceiver.Receive((SnapshotOffer)message);
                 return ReceiveStatus.Accepted;
             case MessageKind.TimeoutNow:
@@ -126,9 +126,9 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
                 Proposals = _proposals.TakeUnsent(Protocol.Options.MessageBytesMax),
             });
         }
-        if (!_reads.MustAsk)
+        if (!_reads.MustSend)
             return;
-        _reads.Asked();
+        _reads.MarkSent();
         Protocol.Send(new ReadIndexRequest
         {
             Header = Protocol.HeaderTo(Protocol.Leader),
@@ -143,14 +143,14 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         if (heartbeat.From != Protocol.Leader || heartbeat.Round <= 0 || heartbeat.Commit > Protocol.Log.LastIndex || !Protocol.IsVoteDurable)
             return null;
         // Restart the election timeout, because the leader's lease relies on that (thesis 6.4.1).
-        HeardFrom(heartbeat.From);
+        OnLeaderContact(heartbeat.From);
         return new HeartbeatResponse { Header = Protocol.HeaderTo(heartbeat.From), Round = heartbeat.Round };
     }
 
-    private void HeardFrom(NodeId leader)
+    private void OnLeaderContact(NodeId leader)
     {
-        Heard();
-        Protocol.LeaderHeard();
+        ResetElectionTimer();
+        Protocol.OnLeaderContact();
         Protocol.SetLeader(leader);
     }
 
@@ -162,9 +162,9 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         if (lostEntries && Protocol.Options.Incarnation == 0)
             return ReceiveStatus.IndexPastEnd;
         if (!lostEntries)
-            Protocol.CommitTo(LogIndex.Min(heartbeat.Commit, Protocol.Shared));
+            Protocol.CommitTo(LogIndex.Min(heartbeat.Commit, Protocol.MatchedIndex));
         if (heartbeat.Round > 0)
-            Protocol.Send(Protocol.Messages.Echo(heartbeat.From, Protocol.Term, heartbeat.Round));
+            Protocol.Send(Protocol.Messages.HeartbeatAck(heartbeat.From, Protocol.Term, heartbeat.Round));
         if (heartbeat.Quiesce)
             QuiesceOrRespond(heartbeat);
         return lostEntries ? ReceiveStatus.IndexPastEnd : ReceiveStatus.Accepted;
@@ -174,17 +174,17 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     private void QuiesceOrRespond(Heartbeat heartbeat)
     {
         bool isIdle = _reads.Count == 0 && _proposals.IsEmpty;
-        if (isIdle && heartbeat.Commit == Protocol.Log.LastIndex && Protocol.IsAllDone)
+        if (isIdle && heartbeat.Commit == Protocol.Log.LastIndex && Protocol.IsFullyApplied)
             Protocol.Quiescence.Begin();
         else
-            Protocol.Send(Protocol.Messages.Echo(heartbeat.From, Protocol.Term, round: 0));
+            Protocol.Send(Protocol.Messages.HeartbeatAck(heartbeat.From, Protocol.Term, round: 0));
     }
 
     private ReceiveStatus Receive(ReadIndexResponse response)
     {
         if (response.Session != Protocol.Options.Session)
             return ReceiveStatus.Stale;
-        IReadOnlyList<long> served = _reads.Answered(response.Sequence);
+        IReadOnlyList<long> served = _reads.OnResponse(response.Sequence);
         foreach (long requestId in served)
             Protocol.Outbox.Add(new ReadResult(requestId, ReadOutcome.Confirmed, response.Index));
         return served.Count > 0 ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
@@ -196,7 +196,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
             return ReceiveStatus.Stale;
         foreach (ref readonly ProposalResult result in response.Results.Span)
         {
-            if (_proposals.Answered(result.RequestId))
+            if (_proposals.TryComplete(result.RequestId))
                 Protocol.Outbox.Add(result);
         }
         return ReceiveStatus.Accepted;
@@ -208,7 +208,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
             Protocol.Outbox.Add(new ReadResult(requestIds[i], ReadOutcome.Dropped, default));
     }
 
-    private void AnswerProposals(IReadOnlyList<long> requestIds, ProposeStatus status)
+    private void CompleteProposals(IReadOnlyList<long> requestIds, ProposeStatus status)
     {
         for (int i = 0; i < requestIds.Count; i++)
             Protocol.Outbox.Add(new ProposalResult(requestIds[i], status, default, Protocol.Leader));

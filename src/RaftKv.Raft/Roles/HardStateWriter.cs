@@ -3,23 +3,23 @@ namespace RaftKv.Raft.Roles;
 /// <summary>Tracks which term and vote have been handed to the disk, and which are durable.</summary>
 internal sealed class HardStateWriter(HardState restored)
 {
-    private readonly List<Write> _writes = [];
+    private readonly List<PendingWrite> _writes = [];
     private HardState _handedOut = restored;
     private HardState _durable = restored;
-    private bool _mustNoteCommit;
+    private bool _mustWriteCommit;
 
     public bool IsWriting => _writes.Count > 0;
 
     public bool IsDurable(Term term, NodeId votedFor) => _durable.Term == term && _durable.VotedFor == votedFor;
 
     /// <summary>
-    /// Whether the hard state needs a write. The commit index is only a hint, so it waits for the next batch unless <see cref="NoteCommit"/> was
-    /// called.
+    /// Whether the hard state needs a write. The commit index is only a hint, so it waits for the next batch unless <see cref="ForceCommitWrite"/>
+    /// was called.
     /// </summary>
-    public bool MustWrite(Term term, NodeId votedFor) => _handedOut.Term != term || _handedOut.VotedFor != votedFor || _mustNoteCommit;
+    public bool MustWrite(Term term, NodeId votedFor) => _handedOut.Term != term || _handedOut.VotedFor != votedFor || _mustWriteCommit;
 
     /// <summary>Forces a write of the new commit index, even if nothing else has changed.</summary>
-    public void NoteCommit() => _mustNoteCommit = true;
+    public void ForceCommitWrite() => _mustWriteCommit = true;
 
     /// <summary>Returns the hard state to include in a batch, or null if it has not changed.</summary>
     public HardState? Take(long number, HardState current)
@@ -27,8 +27,8 @@ internal sealed class HardStateWriter(HardState restored)
         if (current == _handedOut)
             return null;
         if (MustWrite(current.Term, current.VotedFor))
-            _writes.Add(new Write(number, current));
-        (_handedOut, _mustNoteCommit) = (current, false);
+            _writes.Add(new PendingWrite(number, current));
+        (_handedOut, _mustWriteCommit) = (current, false);
         return current;
     }
 
@@ -44,5 +44,5 @@ internal sealed class HardStateWriter(HardState restored)
         return done > 0;
     }
 
-    private readonly record struct Write(long Number, HardState State);
+    private readonly record struct PendingWrite(long Number, HardState State);
 }

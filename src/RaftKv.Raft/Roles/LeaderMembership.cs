@@ -10,13 +10,13 @@ namespace RaftKv.Raft.Roles;
 internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
 {
     private readonly SortedList<NodeId, CatchUpRound> _rounds = [];
-    private readonly SortedList<NodeId, long> _amnesiacs = [];
+    private readonly SortedList<NodeId, long> _lostDisks = [];
     private bool _mayRecord = protocol.Options.Incarnation != 0;
-    private bool _mayRaise = protocol.Options.RaisesFormat;
+    private bool _mayRaiseFormat = protocol.Options.RaisesFormat;
     private bool _mayIdentify = protocol.Options.GroupIdentity != 0;
 
     /// <summary>Whether the current configuration and an entry of this term are committed, so that the next change may start.</summary>
-    private bool IsSettled => protocol.Configurations.Index <= protocol.Commit && protocol.HasCommittedInTerm;
+    private bool CanStartChange => protocol.Configurations.Index <= protocol.Commit && protocol.HasCommittedInTerm;
 
     /// <summary>
     /// Whether the leader must step down, because a committed configuration no longer has it as a voter (thesis 4.2.2). If it stepped down before the
@@ -27,13 +27,13 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
 
     /// <summary>Whether no membership work is pending.</summary>
     public bool IsIdle =>
-        IsSettled && !protocol.Configuration.IsJoint && protocol.Configuration.Joining.IsEmpty && _amnesiacs.Count == 0;
+        CanStartChange && !protocol.Configuration.IsJoint && protocol.Configuration.Joining.IsEmpty && _lostDisks.Count == 0;
 
     public ChangeResult Change(ReadOnlySpan<MemberChange> changes, ChangeMode mode)
     {
         if (!protocol.HasCommittedInTerm)
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
-        if (!IsSettled || protocol.Configuration.IsJoint)
+        if (!CanStartChange || protocol.Configuration.IsJoint)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
         if (AddsIncompatibleMember(changes))
             return Refuse(ChangeStatus.Refused, ChangeError.FormatNotSpoken);
@@ -45,43 +45,43 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
         return error == ChangeError.None ? Append(next) : Refuse(ChangeStatus.Refused, error);
     }
 
-    public ChangeResult Leave()
+    public ChangeResult LeaveJoint()
     {
         if (!protocol.HasCommittedInTerm)
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
-        if (!IsSettled)
+        if (!CanStartChange)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
         ChangeError error = Changer.LeaveJoint(protocol.Configuration, out Configuration next);
         return error == ChangeError.None ? Append(next) : Refuse(ChangeStatus.Refused, error);
     }
 
     /// <summary>Raises the format to the newest that every member supports.</summary>
-    public ChangeResult RaiseFormat(bool withoutLateFounders = false)
+    public ChangeResult RaiseFormat(bool ignoreNeverSeen = false)
     {
         if (!protocol.HasCommittedInTerm)
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
-        if (!IsSettled || protocol.Configuration.IsJoint)
+        if (!CanStartChange || protocol.Configuration.IsJoint)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
-        if (protocol.PeerFormats.Newer(withoutLateFounders) is not { } newer)
+        if (protocol.PeerFormats.FindNewer(ignoreNeverSeen) is not { } newer)
             return Refuse(ChangeStatus.Refused, ChangeError.NoNewerFormat);
         ChangeError error = Changer.Raise(protocol.Configuration, newer, out Configuration next);
         Invariant.Check(error == ChangeError.None);
-        return Append(Identified(next) ?? next);
+        return Append(WithIdentity(next) ?? next);
     }
 
     /// <summary>Handles new reports of supported formats. It wakes a quiesced group only if the format can be raised.</summary>
     public void PeerFormatsChanged()
     {
-        if (!protocol.Options.RaisesFormat || protocol.PeerFormats.Newer(withoutLateFounders: true) is null)
+        if (!protocol.Options.RaisesFormat || protocol.PeerFormats.FindNewer(ignoreNeverSeen: true) is null)
             return;
-        _mayRaise = true;
-        protocol.Quiescence.Disturb();
+        _mayRaiseFormat = true;
+        protocol.Quiescence.RecordActivity();
     }
 
     public void ConfigurationChanged()
     {
-        IdentityStated();
-        _mayRaise = protocol.Options.RaisesFormat;
+        OnIncarnationReported();
+        _mayRaiseFormat = protocol.Options.RaisesFormat;
         _mayIdentify = protocol.Options.GroupIdentity != 0;
     }
 
@@ -89,17 +89,17 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
     /// Handles a member whose disk identity differs from the recorded identity. A former identity is ignored while the member responds with the
     /// recorded identity. The former identity then comes from a delayed message, and readmitting it would lock out a healthy member.
     /// </summary>
-    public void FoundAmnesia(NodeId node, long incarnation)
+    public void OnDiskLost(NodeId node, long incarnation)
     {
-        if (replicator.Find(node) is { IsHeard: true } && protocol.Configurations.IsFormer(node, incarnation))
+        if (replicator.Find(node) is { IsRecentlyActive: true } && protocol.Configurations.IsFormerIncarnation(node, incarnation))
             return;
-        if (!_amnesiacs.TryGetValue(node, out long known) || known != incarnation)
+        if (!_lostDisks.TryGetValue(node, out long known) || known != incarnation)
             protocol.Outbox.Add(new AmnesiaFound { Term = protocol.Term, Node = node });
-        _amnesiacs[node] = incarnation;
+        _lostDisks[node] = incarnation;
     }
 
     /// <summary>Notes that there may be a disk identity to record in the configuration.</summary>
-    public void IdentityStated() => _mayRecord = protocol.Options.Incarnation != 0;
+    public void OnIncarnationReported() => _mayRecord = protocol.Options.Incarnation != 0;
 
     public void Tick()
     {
@@ -111,19 +111,19 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
     public void Pump()
     {
         Configuration configuration = protocol.Configuration;
-        if (!configuration.IsJoint && configuration.Joining.IsEmpty && _amnesiacs.Count == 0 && !_mayRecord && !_mayRaise
+        if (!configuration.IsJoint && configuration.Joining.IsEmpty && _lostDisks.Count == 0 && !_mayRecord && !_mayRaiseFormat
             && !_mayIdentify)
             return;
         if (configuration.IsJoint)
         {
             // A joint configuration that waits for the caller may last indefinitely, so disks are tracked meanwhile. Trace: joint_readmission.
-            if (configuration.AutoLeave && IsSettled)
-                Leave();
-            else if (IsSettled && !TryReadmit())
-                TryRecord();
+            if (configuration.AutoLeave && CanStartChange)
+                LeaveJoint();
+            else if (CanStartChange && !TryReadmit())
+                TryRecordIncarnations();
             return;
         }
-        if (!IsSettled || TryReadmit() || TryRecord() || TryRaise() || TryIdentify())
+        if (!CanStartChange || TryReadmit() || TryRecordIncarnations() || TryRaiseFormat() || TryAssignIdentity())
             return;
         foreach (NodeId joining in configuration.Joining)
         {
@@ -140,10 +140,10 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
     // acknowledged (thesis 3.8). A witness rejoins as a witness.
     private bool TryReadmit()
     {
-        while (_amnesiacs.Count > 0)
+        while (_lostDisks.Count > 0)
         {
-            (NodeId node, long incarnation) = (_amnesiacs.GetKeyAtIndex(0), _amnesiacs.GetValueAtIndex(0));
-            _amnesiacs.RemoveAt(0);
+            (NodeId node, long incarnation) = (_lostDisks.GetKeyAtIndex(0), _lostDisks.GetValueAtIndex(0));
+            _lostDisks.RemoveAt(0);
             if (protocol.Configuration.Admits(node, incarnation))
                 continue;
             MemberSets sets = new(protocol.Configuration);
@@ -158,7 +158,7 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
     }
 
     // Records each member's first disk identity in the configuration, so that a replaced disk can be detected.
-    private bool TryRecord()
+    private bool TryRecordIncarnations()
     {
         if (!_mayRecord)
             return false;
@@ -168,12 +168,12 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
             if (peer.Incarnation == 0 || protocol.Configuration.IncarnationOf(peer.Id) != 0)
                 continue;
             sets ??= new MemberSets(protocol.Configuration);
-            sets.Record(peer.Id, peer.Incarnation);
+            sets.SetIncarnation(peer.Id, peer.Incarnation);
         }
         if (protocol.Configuration.IncarnationOf(protocol.Self) == 0 && protocol.Configuration.IsMember(protocol.Self))
         {
             sets ??= new MemberSets(protocol.Configuration);
-            sets.Record(protocol.Self, protocol.Options.Incarnation);
+            sets.SetIncarnation(protocol.Self, protocol.Options.Incarnation);
         }
         _mayRecord = false;
         if (sets is null)
@@ -182,32 +182,32 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
         return true;
     }
 
-    private bool TryRaise()
+    private bool TryRaiseFormat()
     {
-        bool mayRaise = _mayRaise && protocol.PeerFormats.Newer(withoutLateFounders: true) is not null;
-        _mayRaise = false;
-        return mayRaise && RaiseFormat(withoutLateFounders: true).Status == ChangeStatus.Appended;
+        bool mayRaise = _mayRaiseFormat && protocol.PeerFormats.FindNewer(ignoreNeverSeen: true) is not null;
+        _mayRaiseFormat = false;
+        return mayRaise && RaiseFormat(ignoreNeverSeen: true).Status == ChangeStatus.Appended;
     }
 
-    private bool TryIdentify()
+    private bool TryAssignIdentity()
     {
-        Configuration? next = _mayIdentify ? Identified(protocol.Configuration) : null;
+        Configuration? next = _mayIdentify ? WithIdentity(protocol.Configuration) : null;
         _mayIdentify = false;
         return next is not null && Append(next).Status == ChangeStatus.Appended;
     }
 
     // Returns the configuration with the group identity added, or null if that is not due. The disk identity of every member that has participated
     // must be recorded first. A member whose log lacks the group identity can then be recognized by its disk identity.
-    private Configuration? Identified(Configuration configuration)
+    private Configuration? WithIdentity(Configuration configuration)
     {
         bool isDue = protocol.Options.GroupIdentity != 0 && configuration.Identity == 0
             && configuration.Format.Library >= ConfigurationCodec.IdentityFormat
             && Array.TrueForAll(
-                configuration.Members(), member => configuration.IncarnationOf(member) != 0 || protocol.PeerFormats.IsLateFounder(member));
+                configuration.Members(), member => configuration.IncarnationOf(member) != 0 || protocol.PeerFormats.IsNeverSeenVoter(member));
         if (!isDue)
             return null;
         MemberSets sets = new(configuration);
-        sets.Identify(protocol.Options.GroupIdentity, protocol.Configurations.HasChanged);
+        sets.SetIdentity(protocol.Options.GroupIdentity, protocol.Configurations.HasChanged);
         return sets.ToConfiguration(autoLeave: false);
     }
 
@@ -216,9 +216,9 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
     {
         foreach (MemberChange change in changes)
         {
-            bool comes = change.Kind is not (MemberChangeKind.Remove or MemberChangeKind.Readdress)
+            bool isNewMember = change.Kind is not (MemberChangeKind.Remove or MemberChangeKind.Readdress)
                 && !protocol.Configuration.IsMember(change.Node);
-            if (comes && protocol.PeerFormats.Of(change.Node) is not null && !protocol.PeerFormats.SupportsActive(change.Node))
+            if (isNewMember && protocol.PeerFormats.Of(change.Node) is not null && !protocol.PeerFormats.SupportsActive(change.Node))
                 return true;
         }
         return false;
@@ -238,7 +238,7 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
         }
         if (peer.Match < round.Target)
             return false;
-        if (round.Ticks <= protocol.Options.ElectionTicks + protocol.FlushAllowance(protocol.Disk.WholeTicks))
+        if (round.Ticks <= protocol.Options.ElectionTicks + protocol.FlushAllowance(protocol.DiskLatency.WholeTicks))
             return true;
         _rounds[joining] = new CatchUpRound(protocol.Log.LastIndex);
         return false;

@@ -15,14 +15,14 @@ internal sealed class LeaderRole : RoleState
     private readonly ReadConfirmation _reads;
     private readonly LeaderMembership _membership;
     private readonly LeadershipTransfer _transfer;
-    private readonly ProposalDeduplicator _taken;
+    private readonly ProposalDeduplicator _deduplicator;
     private int _ticksSinceHeartbeat;
     private int _ticksSinceQuorumCheck;
 
     public LeaderRole(Protocol protocol)
         : base(protocol)
     {
-        _taken = protocol.TakenFromOthers = new ProposalDeduplicator();
+        _deduplicator = protocol.Deduplicator = new ProposalDeduplicator();
         _replicator = new Replicator(protocol);
         _membership = new LeaderMembership(protocol, _replicator);
         _transfer = new LeadershipTransfer(protocol, _replicator);
@@ -42,7 +42,7 @@ internal sealed class LeaderRole : RoleState
     public override void Enter()
     {
         // Without this, a failover that needs a witness would wait for the former leader a second time.
-        _replicator.Find(Protocol.LostLeader)?.Availability.Lost();
+        _replicator.Find(Protocol.LostLeader)?.Availability.MarkLost();
 
         // A new leader learns which earlier entries are committed only by committing an entry of its own term (Raft 5.4.2, 8). If the initial
         // configuration is not in the log and this build supports several formats, that entry carries the configuration. Every member then knows the
@@ -56,32 +56,32 @@ internal sealed class LeaderRole : RoleState
     public override void Leave() => _reads.DropAll();
 
     // Sends a heartbeat round after quiescence. It wakes the peers that quiesced, and shows which peers are still reachable.
-    public override void Woke()
+    public override void OnWake()
     {
         _ticksSinceHeartbeat = 0;
         _ticksSinceQuorumCheck = 0;
         foreach (PeerProgress peer in _replicator.Peers)
-            (peer.SilentSince, peer.HasAnswered) = (Protocol.Now, false);
+            (peer.LastContactAt, peer.HasResponded) = (Protocol.Now, false);
         _reads.NextRound();
     }
 
     public override void ConfigurationChanged()
     {
-        _replicator.FollowConfiguration();
+        _replicator.SyncPeers();
         _membership.ConfigurationChanged();
         _transfer.ConfigurationChanged();
     }
 
     public override void PeerFormatsChanged() => _membership.PeerFormatsChanged();
 
-    public override void FoundAmnesia(NodeId node, long incarnation) => _membership.FoundAmnesia(node, incarnation);
+    public override void OnDiskLost(NodeId node, long incarnation) => _membership.OnDiskLost(node, incarnation);
 
     public override void Tick()
     {
         _replicator.Tick();
         // Hand over only if a new leader can commit without this disk, and much faster. Traces: disk_stuck, all_disks_slow.
-        int fastTicks = Protocol.Disk.WaitingTicks / FasterFactor;
-        if (Protocol.IsDiskStuck && _replicator.HasQuorumWithin(fastTicks) && _transfer.Best(fastTicks) is { } successor)
+        int fastTicks = Protocol.DiskLatency.WaitingTicks / FasterFactor;
+        if (Protocol.IsDiskStuck && _replicator.HasQuorumWithin(fastTicks) && _transfer.FindBestTarget(fastTicks) is { } successor)
         {
             Protocol.Outbox.Add(new DiskStuck { Term = Protocol.Term });
             HandOver(successor);
@@ -113,12 +113,12 @@ internal sealed class LeaderRole : RoleState
     public override void Pump()
     {
         _reads.Pump();
-        if (!_transfer.IsUnderWay)
+        if (!_transfer.IsInProgress)
             _membership.Pump();
         _replicator.Pump();
         _transfer.Pump();
         if (_membership.IsRemoved)
-            HandOver(_transfer.Best(latencyTicksMax: null));
+            HandOver(_transfer.FindBestTarget(latencyTicksMax: null));
     }
 
     public override ProposeResult Propose(ReadOnlySpan<Proposal> proposals)
@@ -133,17 +133,17 @@ internal sealed class LeaderRole : RoleState
     }
 
     public override ChangeResult Change(ReadOnlySpan<MemberChange> changes, ChangeMode mode) =>
-        _transfer.IsUnderWay
+        _transfer.IsInProgress
             ? new ChangeResult(ChangeStatus.Transferring, ChangeError.None, default, Protocol.Self)
             : _membership.Change(changes, mode);
 
     public override ChangeResult LeaveJoint() =>
-        _transfer.IsUnderWay
+        _transfer.IsInProgress
             ? new ChangeResult(ChangeStatus.Transferring, ChangeError.None, default, Protocol.Self)
-            : _membership.Leave();
+            : _membership.LeaveJoint();
 
     public override ChangeResult RaiseFormat() =>
-        _transfer.IsUnderWay
+        _transfer.IsInProgress
             ? new ChangeResult(ChangeStatus.Transferring, ChangeError.None, default, Protocol.Self)
             : _membership.RaiseFormat();
 
@@ -180,12 +180,12 @@ internal sealed class LeaderRole : RoleState
         PeerProgress? peer = _replicator.Find(message.From);
         if (peer is null)
             return ReceiveStatus.UnknownSender;
-        (peer.SilentSince, peer.HasAnswered) = (Protocol.Now, true);
+        (peer.LastContactAt, peer.HasResponded) = (Protocol.Now, true);
         peer.Availability.Responded();
         if (peer.Incarnation != message.Incarnation)
         {
             peer.Incarnation = message.Incarnation;
-            _membership.IdentityStated();
+            _membership.OnIncarnationReported();
         }
         return message.Kind switch
         {
@@ -199,9 +199,9 @@ internal sealed class LeaderRole : RoleState
 
     private bool MayQuiesce() =>
         Protocol.Quiescence.IsDue
-        && Protocol.IsAllDone
+        && Protocol.IsFullyApplied
         && Protocol.HasCommittedInTerm
-        && !_transfer.IsUnderWay
+        && !_transfer.IsInProgress
         && _reads.IsIdle
         && _membership.IsIdle
         && _replicator.AreAllPeersCaughtUp;
@@ -236,8 +236,8 @@ internal sealed class LeaderRole : RoleState
     private ReceiveStatus Receive(PeerProgress peer, AppendRejection rejection)
     {
         peer.Active = true;
-        LogIndex shared = Protocol.Log.LastNotAbove(rejection.Hint).Index;
-        return peer.Rejected(rejection.Previous, shared) ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
+        LogIndex matchHint = Protocol.Log.LastNotAbove(rejection.Hint).Index;
+        return peer.Rejected(rejection.Previous, matchHint) ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
     }
 
     private ReceiveStatus Receive(PeerProgress peer, HeartbeatResponse response)
@@ -256,7 +256,7 @@ internal sealed class LeaderRole : RoleState
         if (peer.State != PeerState.Snapshot)
             return ReceiveStatus.Stale;
         // If the transfer failed, the next heartbeat repeats the offer, as it does when no report arrives.
-        peer.SnapshotSilence = 0;
+        peer.HeartbeatsSinceReport = 0;
         return ReceiveStatus.Accepted;
     }
 
@@ -267,12 +267,12 @@ internal sealed class LeaderRole : RoleState
         for (int i = 0; i < proposals.Length; i++)
         {
             // Record rejected proposals too. A duplicate must not be appended later, because the proposer may retry under a new ID.
-            ReadOnlySpan<Proposal> one = proposals.Slice(i, 1);
-            ProposeStatus status = Admit(one);
-            if (!_taken.TryTake(request.From, request.Session, one[0].RequestId))
+            ReadOnlySpan<Proposal> single = proposals.Slice(i, 1);
+            ProposeStatus status = Admit(single);
+            if (!_deduplicator.TryMarkSeen(request.From, request.Session, single[0].RequestId))
                 continue;
-            LogPosition position = status == ProposeStatus.Appended ? Append(EntryKind.Command, one[0].Payload) : default;
-            results.Add(new ProposalResult(one[0].RequestId, status, position, Protocol.Self));
+            LogPosition position = status == ProposeStatus.Appended ? Append(EntryKind.Command, single[0].Payload) : default;
+            results.Add(new ProposalResult(single[0].RequestId, status, position, Protocol.Self));
         }
         if (results.Count == 0)
             return ReceiveStatus.Stale;
@@ -287,7 +287,7 @@ internal sealed class LeaderRole : RoleState
 
     private ProposeStatus Admit(ReadOnlySpan<Proposal> proposals)
     {
-        if (_transfer.IsUnderWay)
+        if (_transfer.IsInProgress)
             return ProposeStatus.Transferring;
         foreach (ref readonly Proposal proposal in proposals)
         {

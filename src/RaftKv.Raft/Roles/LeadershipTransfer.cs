@@ -11,15 +11,15 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
 {
     private NodeId _target;
     private int _ticksLeft;
-    private bool _told;
+    private bool _isTimeoutNowSent;
 
-    public bool IsUnderWay => _target != NodeId.None;
+    public bool IsInProgress => _target != NodeId.None;
 
     /// <summary>
     /// Whether this leader has ever told a member to campaign. That election does not wait for an election timeout, so the lease is unsafe for the
     /// rest of the term (thesis 6.4.1).
     /// </summary>
-    public bool MayBeUnseated { get; private set; }
+    public bool MayBeDeposed { get; private set; }
 
     public TransferStatus Start(NodeId target)
     {
@@ -30,29 +30,29 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
         if (target == _target)
             return TransferStatus.Started;
         // Allow time for the target to flush its log and its vote. Writes wait meanwhile, so allow no more than this leader's own flush latency.
-        int flushTicks = Math.Min(protocol.Disk.WholeTicks, replicator.Find(target)?.Latency.WholeTicks ?? 0);
-        (_target, _ticksLeft, _told) = (target, protocol.Options.ElectionTicks + protocol.FlushAllowance(flushTicks), false);
+        int flushTicks = Math.Min(protocol.DiskLatency.WholeTicks, replicator.Find(target)?.Latency.WholeTicks ?? 0);
+        (_target, _ticksLeft, _isTimeoutNowSent) = (target, protocol.Options.ElectionTicks + protocol.FlushAllowance(flushTicks), false);
         return TransferStatus.Started;
     }
 
     public TransferCancelStatus Cancel()
     {
-        if (!IsUnderWay)
+        if (!IsInProgress)
             return TransferCancelStatus.NotUnderWay;
         Abort();
-        return _told ? TransferCancelStatus.MayStillHappen : TransferCancelStatus.Cancelled;
+        return _isTimeoutNowSent ? TransferCancelStatus.MayStillHappen : TransferCancelStatus.Cancelled;
     }
 
     /// <summary>
     /// Returns the responsive peer with the most up-to-date log, among those that may lead and are fast enough. Returns null if there is none.
     /// </summary>
-    public NodeId? Best(int? latencyTicksMax)
+    public NodeId? FindBestTarget(int? latencyTicksMax)
     {
         PeerProgress? best = null;
         foreach (PeerProgress peer in replicator.Peers)
         {
-            bool isFit = latencyTicksMax is { } ticks ? Replicator.IsWithin(peer, ticks) : peer.Active;
-            if (MayLead(peer.Id) && isFit && (best is null || peer.Match > best.Match))
+            bool isEligible = latencyTicksMax is { } ticks ? Replicator.RespondsWithin(peer, ticks) : peer.Active;
+            if (MayLead(peer.Id) && isEligible && (best is null || peer.Match > best.Match))
                 best = peer;
         }
         return best?.Id;
@@ -60,24 +60,24 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
 
     public void Tick()
     {
-        if (IsUnderWay && --_ticksLeft <= 0)
+        if (IsInProgress && --_ticksLeft <= 0)
             Abort();
     }
 
     public void ConfigurationChanged()
     {
-        if (IsUnderWay && !MayLead(_target))
+        if (IsInProgress && !MayLead(_target))
             Abort();
     }
 
     public void Pump()
     {
-        if (!IsUnderWay || _told || replicator.Find(_target) is not { } peer)
+        if (!IsInProgress || _isTimeoutNowSent || replicator.Find(_target) is not { } peer)
             return;
         if (peer.Match != protocol.Log.LastIndex)
             return;
-        _told = true;
-        MayBeUnseated = true;
+        _isTimeoutNowSent = true;
+        MayBeDeposed = true;
         protocol.Send(new TimeoutNow
         {
             Header = protocol.HeaderTo(_target),

@@ -5,17 +5,17 @@ namespace RaftKv.Raft.Roles;
 /// <summary>The log formats that peers have reported as supported, on connections that are still open.</summary>
 internal sealed class PeerFormats(Protocol protocol)
 {
-    private IReadOnlyDictionary<NodeId, LogFormatRange> _heard = new SortedList<NodeId, LogFormatRange>();
+    private IReadOnlyDictionary<NodeId, LogFormatRange> _reported = new SortedList<NodeId, LogFormatRange>();
 
     /// <summary>Replaces all earlier reports.</summary>
-    public void Heard(IReadOnlyDictionary<NodeId, LogFormatRange> formats) => _heard = formats;
+    public void Update(IReadOnlyDictionary<NodeId, LogFormatRange> formats) => _reported = formats;
 
     /// <summary>Returns the formats that a member supports, or null if it has not reported them.</summary>
     public LogFormatRange? Of(NodeId node)
     {
         if (node == protocol.Self)
             return protocol.Options.Formats;
-        return _heard.TryGetValue(node, out LogFormatRange formats) ? formats : null;
+        return _reported.TryGetValue(node, out LogFormatRange formats) ? formats : null;
     }
 
     /// <summary>Whether a member supports the active format. A member without a report is assumed to support only the first format.</summary>
@@ -25,23 +25,23 @@ internal sealed class PeerFormats(Protocol protocol)
     /// Whether a voter is an initial member that has never responded to a leader. Voters added later had to catch up first, so their disk identities
     /// are recorded.
     /// </summary>
-    public bool IsLateFounder(NodeId node) => protocol.Configuration is var members && members.IncarnationOf(protocol.Self) != 0
+    public bool IsNeverSeenVoter(NodeId node) => protocol.Configuration is var members && members.IncarnationOf(protocol.Self) != 0
         && members.IsVoter(node) && !members.IsWitness(node) && members.IncarnationOf(node) == 0;
 
     /// <summary>Returns the newest format that every member has reported as supported, or null if it is not newer than the active format.</summary>
-    /// <param name="withoutLateFounders">
+    /// <param name="ignoreNeverSeen">
     /// Whether to ignore initial members that have never participated, provided that the other members form a quorum.
     /// </param>
-    public LogFormat? Newer(bool withoutLateFounders = false)
+    public LogFormat? FindNewer(bool ignoreNeverSeen = false)
     {
         Configuration configuration = protocol.Configuration;
         LogFormat newest = protocol.Options.Formats.Max;
         if (newest == configuration.Format)
             return null;
         NodeId[] members = configuration.Members();
-        if (withoutLateFounders)
+        if (ignoreNeverSeen)
         {
-            members = Array.FindAll(members, member => Of(member) is not null || !IsLateFounder(member));
+            members = Array.FindAll(members, member => Of(member) is not null || !IsNeverSeenVoter(member));
             if (JointQuorum.VoteResult(configuration, Array.ConvertAll(members, member => new Ballot(member, Granted: true))) != VoteResult.Won)
                 return null;
         }
@@ -52,7 +52,7 @@ internal sealed class PeerFormats(Protocol protocol)
             newest = LogFormat.Lower(newest, formats.Max);
         }
         bool isNewer = newest != configuration.Format && newest.IsAtLeast(configuration.Format);
-        bool isSpoken = Array.TrueForAll(members, member => Of(member) is not { } formats || formats.Covers(newest));
-        return isNewer && isSpoken ? newest : null;
+        bool isSupported = Array.TrueForAll(members, member => Of(member) is not { } formats || formats.Covers(newest));
+        return isNewer && isSupported ? newest : null;
     }
 }

@@ -13,39 +13,39 @@ internal sealed class Protocol
     private readonly Term _restoredTerm;
 
     // The last index that has been found, since startup, to match the log of this term's leader.
-    private LogIndex _shared;
+    private LogIndex _matchedIndex;
     private long _readSequence;
-    private long _leaderHeardAt;
+    private long _leaderContactAt;
     private long _refusedShorterLogAt = long.MinValue / 2;
-    private WriteLatency _disk;
+    private WriteLatency _diskLatency;
 
     // Whether there was room for new entries at any time since the last tick.
-    private bool _hadRoom = true;
-    private int _spreadTicks;
+    private bool _hadCapacity = true;
+    private int _jitterTicks;
 
     public Protocol(RaftOptions options, RaftRestore restored, SplittableRandom random)
     {
         Options = options;
         Messages = new MessagePool(options);
-        Outbox = new Outbox(Messages);
+        Outbox = new ReadyOutbox(Messages);
         _random = random;
         Log = new RaftLog(restored);
         Configurations = new ConfigurationHistory(restored);
-        Applier = new Applier(LogIndex.Max(restored.Applied, restored.Base.Index), options.ApplyBytesMax);
+        Applier = new ApplyWindow(LogIndex.Max(restored.Applied, restored.Base.Index), options.ApplyBytesMax);
         Term = _restoredTerm = restored.HardState.Term;
         VotedFor = restored.HardState.VotedFor;
         Commit = LogIndex.Max(LogIndex.Min(restored.HardState.Commit, restored.Last), Applier.Applied);
         Invariant.Check(Commit <= restored.Last && Log.Last.Term <= Term);
         Log.CommittedTo(Commit);
         Limits = options.EntryLimits;
-        Log.WantWindow(Limits.WindowBytes);
+        Log.SetWindowTarget(Limits.WindowBytes);
         _hardState = new HardStateWriter(restored.HardState);
         SnapshotReceiver = new SnapshotReceiver(this);
         Quiescence = new Quiescence(this);
         EarlyElection = new EarlyElection(this);
         PeerFormats = new PeerFormats(this);
         Role = new FollowerRole(this);
-        DrawSpread();
+        RandomizeTimeout();
     }
 
     public RaftOptions Options { get; }
@@ -57,11 +57,11 @@ internal sealed class Protocol
 
     public ConfigurationHistory Configurations { get; }
 
-    public Applier Applier { get; }
+    public ApplyWindow Applier { get; }
 
     public MessagePool Messages { get; }
 
-    public Outbox Outbox { get; }
+    public ReadyOutbox Outbox { get; }
 
     public SnapshotReceiver SnapshotReceiver { get; }
 
@@ -87,7 +87,7 @@ internal sealed class Protocol
     /// <summary>
     /// The forwarded proposals that this member received as the leader of this term. Null if it has not led this term since startup.
     /// </summary>
-    public ProposalDeduplicator? TakenFromOthers { private get; set; }
+    public ProposalDeduplicator? Deduplicator { private get; set; }
 
     /// <summary>Ticks since the start.</summary>
     public long Now { get; private set; }
@@ -97,16 +97,16 @@ internal sealed class Protocol
     /// message, even across term and role changes. It also applies after startup, because the promise is not persisted. An earlier vote could elect a
     /// new leader while the old leader still serves reads.
     /// </summary>
-    public bool WithholdsVotes => Options.LeaseReads && Now - _leaderHeardAt < Options.ElectionTicks;
+    public bool WithholdsVotes => Options.LeaseReads && Now - _leaderContactAt < Options.ElectionTicks;
 
     /// <summary>
     /// Whether the disk has completed no pending write for an election timeout. Time without room for new entries counts too: if other groups have
     /// filled a stalled disk's queue, this group has no pending write but still needs another leader.
     /// </summary>
-    public bool IsDiskStuck => _disk.WaitingTicks >= Options.ElectionTicks;
+    public bool IsDiskStuck => _diskLatency.WaitingTicks >= Options.ElectionTicks;
 
     /// <summary>How fast this member's disk is.</summary>
-    public WriteLatency Disk => _disk;
+    public WriteLatency DiskLatency => _diskLatency;
 
     /// <summary>
     /// The time to allow, in addition to a timeout, for a step that waits for up to three flushes in a row. It is capped, because the last flush may
@@ -119,7 +119,7 @@ internal sealed class Protocol
     /// it is in [n, 2 n), so that split votes resolve.
     /// </summary>
     public int ElectionTimeout =>
-        Options.ElectionTicks + (Leader == NodeId.None ? _spreadTicks : _spreadTicks / 2) + Options.ElectionDelayTicks;
+        Options.ElectionTicks + (Leader == NodeId.None ? _jitterTicks : _jitterTicks / 2) + Options.ElectionDelayTicks;
 
     public NodeId Self => Options.Self;
 
@@ -129,8 +129,8 @@ internal sealed class Protocol
     public bool HasCommittedInTerm => Log.TermAt(Commit) == Term;
 
     /// <summary>Whether the whole log is durable, committed and applied on this member.</summary>
-    public bool IsAllDone =>
-        Applier.Applied == Log.LastIndex && Log.Durable == Log.LastIndex && !IsWriting && !SnapshotReceiver.IsUnderWay;
+    public bool IsFullyApplied =>
+        Applier.Applied == Log.LastIndex && Log.Durable == Log.LastIndex && !IsWriting && !SnapshotReceiver.IsInProgress;
 
     /// <summary>
     /// Whether this member may campaign. Two kinds of non-voter may campaign too, because otherwise no member might be able to win. The first is a
@@ -138,14 +138,14 @@ internal sealed class Protocol
     /// that does not know of its promotion, but has a more up-to-date log than the candidates that need its vote. Traces: demoted_leader_returns,
     /// learner_is_needed.
     /// </summary>
-    public bool MayLead => (Configuration.IsVoter(Self) || Configurations.At(Commit).IsVoter(Self) || IsNeeded)
+    public bool MayLead => (Configuration.IsVoter(Self) || Configurations.At(Commit).IsVoter(Self) || IsNeededAsCandidate)
         && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsUnadmitted && Log.LastIndex >= LogRequired;
 
     /// <summary>The index that a log must reach before this member campaigns with it or votes for it.</summary>
     public LogIndex LogRequired { get; private set; }
 
     // Whether this member recently refused a candidate whose log is behind. Such a candidate retries within two election timeouts.
-    private bool IsNeeded => Now - _refusedShorterLogAt <= 2 * Options.ElectionTicks;
+    private bool IsNeededAsCandidate => Now - _refusedShorterLogAt <= 2 * Options.ElectionTicks;
 
     /// <summary>
     /// Whether this member has no configuration yet, or its configuration records a different disk identity for it. It must then neither vote nor
@@ -166,9 +166,9 @@ internal sealed class Protocol
 
     public bool IsWriting => Log.IsWriting || _hardState.IsWriting;
 
-    public void LeaderHeard()
+    public void OnLeaderContact()
     {
-        _leaderHeardAt = Now;
+        _leaderContactAt = Now;
         EarlyElection.End();
     }
 
@@ -198,10 +198,10 @@ internal sealed class Protocol
         Role.Leave();
         if (term > Term)
         {
-            (Term, VotedFor, _shared, TakenFromOthers) = (term, NodeId.None, LogIndex.Zero, null);
+            (Term, VotedFor, _matchedIndex, Deduplicator) = (term, NodeId.None, LogIndex.Zero, null);
             EarlyElection.End();
         }
-        DrawSpread();
+        RandomizeTimeout();
         Role = next switch
         {
             Raft.Role.Follower => new FollowerRole(this),
@@ -221,7 +221,7 @@ internal sealed class Protocol
             return;
         Leader = leader;
         Outbox.Add(new LeaderChanged { Term = Term, Leader = leader });
-        Role.LeaderKnown();
+        Role.OnLeaderChanged();
     }
 
     public void VoteFor(NodeId candidate)
@@ -260,7 +260,7 @@ internal sealed class Protocol
             return;
         // Persist the commit index once the group identity is committed, so that the next start knows its cluster without contacting a peer.
         if (Commit < Configurations.IdentifiedAt && index >= Configurations.IdentifiedAt)
-            _hardState.NoteCommit();
+            _hardState.ForceCommitWrite();
         Commit = index;
         Log.CommittedTo(Commit);
     }
@@ -271,28 +271,28 @@ internal sealed class Protocol
         bool wasHeldBack = Applier.IsHeldBack(Log, Commit);
         Limits = limits;
         Applier.BytesMax = limits.ApplyBytes;
-        Log.WantWindow(limits.WindowBytes);
-        _hadRoom |= !IsFull;
+        Log.SetWindowTarget(limits.WindowBytes);
+        _hadCapacity |= !IsFull;
         ShrinkWindow();
         return wasHeldBack && !Applier.IsHeldBack(Log, Commit);
     }
 
     /// <summary>Records that the log matches the current leader's log up to an index.</summary>
-    public void Shares(LogIndex index) => _shared = LogIndex.Max(_shared, index);
+    public void RecordMatch(LogIndex index) => _matchedIndex = LogIndex.Max(_matchedIndex, index);
 
     /// <summary>
     /// The highest index that this member can have acknowledged to the current leader with its current disk. A heartbeat must not commit beyond it,
     /// because the leader may still rely on acknowledgements from a lost disk. If the term began after startup, only matches seen since then count.
     /// Trace: heartbeat_to_a_new_disk.
     /// </summary>
-    public LogIndex Shared => Term == _restoredTerm ? Log.LastIndex : _shared;
+    public LogIndex MatchedIndex => Term == _restoredTerm ? Log.LastIndex : _matchedIndex;
 
     /// <summary>
     /// Whether this member may have appended a forwarded proposal while it was the leader of this term. A duplicate of the request can arrive after
     /// it has stepped down.
     /// </summary>
-    public bool MayHaveTaken(NodeId origin, long session, long requestId) =>
-        TakenFromOthers is { } taken && taken.MayHaveTaken(origin, session, requestId);
+    public bool MayHaveAppended(NodeId origin, long session, long requestId) =>
+        Deduplicator is { } deduplicator && deduplicator.MayHaveSeen(origin, session, requestId);
 
     /// <summary>Creates the header for a message from this member. The term defaults to the current term.</summary>
     public MessageHeader HeaderTo(NodeId to, Term? term = null) => new(Options.Group, Self, to, term ?? Term, Options.Incarnation);
@@ -309,7 +309,7 @@ internal sealed class Protocol
     /// <summary>
     /// Sends a message after all state changes so far are durable. Otherwise a crash could undo a vote or an acknowledgement (Raft figure 2).
     /// </summary>
-    public void Promise(Message message) => Outbox.SendAfterPersist(message);
+    public void SendAfterPersist(Message message) => Outbox.SendAfterPersist(message);
 
     public bool HasPage => Applier.HasPage(Log, Commit);
 
@@ -332,8 +332,8 @@ internal sealed class Protocol
         if (Quiescence.IsQuiesced)
             return;
         Quiescence.Tick();
-        _disk.Tick(isWaiting: IsWriting || !_hadRoom);
-        _hadRoom = !IsFull;
+        _diskLatency.Tick(isWaiting: IsWriting || !_hadCapacity);
+        _hadCapacity = !IsFull;
         Applier.Tick();
         Role.Tick();
     }
@@ -341,7 +341,7 @@ internal sealed class Protocol
     public void Pump()
     {
         Role.Pump();
-        if (Applier.Wanted(Log, Commit) is { } range)
+        if (Applier.NextRangeToRead(Log, Commit) is { } range)
             Outbox.Add(range);
     }
 
@@ -403,15 +403,15 @@ internal sealed class Protocol
     /// </summary>
     public bool Persisted(long number)
     {
-        _disk.Completed();
-        bool moved = Log.Persisted(number);
-        bool voted = _hardState.Persisted(number);
-        if (!moved && !voted)
+        _diskLatency.Completed();
+        bool logAdvanced = Log.Persisted(number);
+        bool voteWritten = _hardState.Persisted(number);
+        if (!logAdvanced && !voteWritten)
             return false;
         ShrinkWindow();
         (RoleState role, LogIndex commit) = (Role, Commit);
         Role.Persisted();
-        return voted || role != Role || commit != Commit || Configuration.Witnesses.Length > 0 || !Log.InWindow(Applier.HandedOut.Next);
+        return voteWritten || role != Role || commit != Commit || Configuration.Witnesses.Length > 0 || !Log.InWindow(Applier.HandedOut.Next);
     }
 
     private static bool IsLegal(Role from, Role to) => (from, to) switch
@@ -441,7 +441,7 @@ internal sealed class Protocol
         Log.ShrinkWindow(Limits.WindowBytes + Limits.ApplyBytes, Log.Durable);
     }
 
-    private void DrawSpread() => _spreadTicks = _random.Range(0, Options.ElectionTicks);
+    private void RandomizeTimeout() => _jitterTicks = _random.Range(0, Options.ElectionTicks);
 
     private void ConfigurationTookEffect()
     {

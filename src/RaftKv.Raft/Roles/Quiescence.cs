@@ -16,13 +16,13 @@ internal sealed class Quiescence(Protocol protocol)
     public void Begin() => Change(isQuiesced: true);
 
     /// <summary>Records activity: resets the idle time, and wakes the member if it is quiesced.</summary>
-    public void Disturb()
+    public void RecordActivity()
     {
         _idleTicks = 0;
         if (!IsQuiesced)
             return;
         Change(isQuiesced: false);
-        protocol.Role.Woke();
+        protocol.Role.OnWake();
     }
 
     private void Change(bool isQuiesced)

@@ -20,7 +20,7 @@ internal sealed class ReadConfirmation(Protocol protocol, Replicator replicator,
         if (_reads.Count >= protocol.Options.PendingReadsMax)
             return ReadStatus.Busy;
         if (MayServeByLease)
-            Answer(read, protocol.Commit);
+            Respond(read, protocol.Commit);
         else
             _reads.Add(read);
         return ReadStatus.Waiting;
@@ -58,7 +58,7 @@ internal sealed class ReadConfirmation(Protocol protocol, Replicator replicator,
             _lease.Confirmed(confirmed);
         (List<LeaderRead> served, LogIndex index) = _reads.Confirmed(confirmed);
         foreach (LeaderRead read in served)
-            Answer(read, index);
+            Respond(read, index);
     }
 
     public void DropAll()
@@ -77,10 +77,10 @@ internal sealed class ReadConfirmation(Protocol protocol, Replicator replicator,
     public bool MayServeByLease =>
         protocol.Options is { LeaseReads: true, CheckQuorum: true }
         && protocol.HasCommittedInTerm
-        && !transfer.MayBeUnseated
+        && !transfer.MayBeDeposed
         && _lease.IsHeld;
 
-    private void Answer(LeaderRead read, LogIndex index)
+    private void Respond(LeaderRead read, LogIndex index)
     {
         if (read.From == protocol.Self)
         {

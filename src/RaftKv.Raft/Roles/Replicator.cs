@@ -17,7 +17,7 @@ internal sealed class Replicator
     public Replicator(Protocol protocol)
     {
         _protocol = protocol;
-        FollowConfiguration();
+        SyncPeers();
     }
 
     public ReadOnlySpan<PeerProgress> Peers => _peers;
@@ -35,7 +35,7 @@ internal sealed class Replicator
     }
 
     /// <summary>Updates the peers to match the configuration. Remaining members keep their progress.</summary>
-    public void FollowConfiguration()
+    public void SyncPeers()
     {
         List<PeerProgress> peers = [];
         foreach (NodeId member in _protocol.Configuration.Members())
@@ -43,7 +43,7 @@ internal sealed class Replicator
             if (member == _protocol.Self)
                 continue;
             PeerProgress peer = Find(member)
-                ?? new PeerProgress(member, _protocol.Log.LastIndex.Next, _protocol.Options) { SilentSince = _protocol.Now };
+                ?? new PeerProgress(member, _protocol.Log.LastIndex.Next, _protocol.Options) { LastContactAt = _protocol.Now };
             peer.IsWitness = _protocol.Configuration.IsWitness(member);
             peers.Add(peer);
         }
@@ -69,9 +69,9 @@ internal sealed class Replicator
             acks[i] = new Ack(_peers[i].Id, _peers[i].Match);
         // The leader writes in parallel with its followers, so its own copy counts only once it is durable (thesis 10.2.1).
         acks[^1] = new Ack(_protocol.Self, _protocol.Log.Durable);
-        LogIndex held = JointQuorum.CommittedIndex(_protocol.Configuration, acks);
-        bool ofThisTerm = _protocol.Log.TermAt(held) == _protocol.Term;
-        return held > _protocol.Commit && ofThisTerm ? held : _protocol.Commit;
+        LogIndex quorumIndex = JointQuorum.CommittedIndex(_protocol.Configuration, acks);
+        bool ofThisTerm = _protocol.Log.TermAt(quorumIndex) == _protocol.Term;
+        return quorumIndex > _protocol.Commit && ofThisTerm ? quorumIndex : _protocol.Commit;
     }
 
     /// <summary>The last round that a quorum has echoed; the leader itself echoes at once.</summary>
@@ -90,37 +90,37 @@ internal sealed class Replicator
     /// </summary>
     public bool TakeQuorumActive()
     {
-        Ballot[] heard = new Ballot[_peers.Length + 1];
-        heard[^1] = new Ballot(_protocol.Self, Granted: true);
+        Ballot[] ballots = new Ballot[_peers.Length + 1];
+        ballots[^1] = new Ballot(_protocol.Self, Granted: true);
         for (int i = 0; i < _peers.Length; i++)
         {
-            heard[i] = new Ballot(_peers[i].Id, _peers[i].Active);
+            ballots[i] = new Ballot(_peers[i].Id, _peers[i].Active);
             (_peers[i].WasActive, _peers[i].Active) = (_peers[i].Active, false);
         }
-        return JointQuorum.VoteResult(_protocol.Configuration, heard) == VoteResult.Won;
+        return JointQuorum.VoteResult(_protocol.Configuration, ballots) == VoteResult.Won;
     }
 
     /// <summary>Whether the responsive peers that acknowledge entries within the given number of ticks form a quorum without the leader.</summary>
     /// <remarks>A peer that is being probed or needs a snapshot does not count. It is sent no entries, so its disk would look fast.</remarks>
     public bool HasQuorumWithin(int ticks)
     {
-        Ballot[] fast = [.. _peers.Select(peer => new Ballot(peer.Id, peer.State == PeerState.Replicate && IsWithin(peer, ticks)))];
+        Ballot[] fast = [.. _peers.Select(peer => new Ballot(peer.Id, peer.State == PeerState.Replicate && RespondsWithin(peer, ticks)))];
         return JointQuorum.VoteResult(_protocol.Configuration, fast) == VoteResult.Won;
     }
 
     /// <summary>Whether a peer is responsive, and acknowledges entries within the given number of ticks.</summary>
-    public static bool IsWithin(PeerProgress peer, int ticks) => peer.IsHeard && peer.Latency.Ticks <= ticks;
+    public static bool RespondsWithin(PeerProgress peer, int ticks) => peer.IsRecentlyActive && peer.Latency.Ticks <= ticks;
 
     public void Tick()
     {
         // A peer whose disk is no slower than the leader's does not count as down.
         int timeoutTicks = _protocol.Options.ElectionTicks;
-        int roundTicksMax = timeoutTicks + _protocol.FlushAllowance(_protocol.Disk.WholeTicks);
+        int roundTicksMax = timeoutTicks + _protocol.FlushAllowance(_protocol.DiskLatency.WholeTicks);
         foreach (PeerProgress peer in _peers)
         {
             peer.Tick();
-            if (_protocol.Now - peer.SilentSince >= timeoutTicks)
-                peer.Availability.Lost();
+            if (_protocol.Now - peer.LastContactAt >= timeoutTicks)
+                peer.Availability.MarkLost();
             peer.Availability.Tick(peer.Match, _protocol.Log.Durable, roundTicksMax);
         }
     }
@@ -157,8 +157,8 @@ internal sealed class Replicator
                 RepeatSnapshotOffer(peer);
                 continue;
             }
-            bool waits = peer.State == PeerState.Probe ? peer.ProbeSent : peer.Inflight.Count > 0;
-            if (waits && peer.Match == peer.MatchAtHeartbeat)
+            bool isWaiting = peer.State == PeerState.Probe ? peer.ProbeSent : peer.Inflight.Count > 0;
+            if (isWaiting && peer.Match == peer.MatchAtHeartbeat)
                 SendAppend(peer, default);
             peer.MatchAtHeartbeat = peer.Match;
             peer.Fetching = LogIndex.Zero;
@@ -199,11 +199,11 @@ internal sealed class Replicator
                 continue;
             peer.Fetching = LogIndex.Zero;
             ReadOnlyMemory<Entry> rest = entries;
-            LogIndex last = LastFor(peer);
+            LogIndex last = LastSendableIndex(peer);
             while (!rest.IsEmpty && peer.CanSend && peer.Next == rest.Span[0].Index && peer.Next <= last)
             {
                 ReadOnlyMemory<Entry> batch = Batch(rest[..(int)Math.Min(rest.Length, last.Value - peer.Next.Value + 1)]);
-                SendAppend(peer, EntrySlice.Outside(batch));
+                SendAppend(peer, EntrySlice.WithoutChunk(batch));
                 rest = rest[batch.Length..];
             }
         }
@@ -218,7 +218,7 @@ internal sealed class Replicator
 
     private bool TrySendNext(PeerProgress peer)
     {
-        LogIndex last = LastFor(peer);
+        LogIndex last = LastSendableIndex(peer);
         if (peer.Next > last && peer.Next > _protocol.Log.Base.Index)
         {
             if (peer.State == PeerState.Probe)
@@ -227,7 +227,7 @@ internal sealed class Replicator
         }
         if (peer.Next <= _protocol.Log.Base.Index)
         {
-            peer.NeedsSnapshot();
+            peer.BeginSnapshot();
             OfferSnapshot(peer);
             return false;
         }
@@ -241,12 +241,12 @@ internal sealed class Replicator
     }
 
     // Returns the last index that may be sent to a peer.
-    private LogIndex LastFor(PeerProgress peer) => peer.IsWitness ? Witnesses.Limit : _protocol.Log.LastIndex;
+    private LogIndex LastSendableIndex(PeerProgress peer) => peer.IsWitness ? Witnesses.Limit : _protocol.Log.LastIndex;
 
     // Repeats the snapshot offer with each heartbeat. If the peer sends no report for too long, probing restarts, so that the peer is never stuck.
     private void RepeatSnapshotOffer(PeerProgress peer)
     {
-        if (++peer.SnapshotSilence * _protocol.Options.HeartbeatTicks >= _protocol.Options.SnapshotTicks)
+        if (++peer.HeartbeatsSinceReport * _protocol.Options.HeartbeatTicks >= _protocol.Options.SnapshotTicks)
             peer.SnapshotEnded();
         else
             OfferSnapshot(peer);
@@ -263,11 +263,11 @@ internal sealed class Replicator
     {
         if (peer.Fetching == peer.Next)
             return;
-        bool asked = false;
+        bool isRequested = false;
         foreach (PeerProgress other in _peers)
-            asked |= other.Fetching == peer.Next;
+            isRequested |= other.Fetching == peer.Next;
         peer.Fetching = peer.Next;
-        if (asked)
+        if (isRequested)
             return;
         LogIndex last = LogIndex.Min(_protocol.Log.WindowFirst.Previous, new LogIndex(peer.Next.Value + FetchEntriesMax - 1));
         _protocol.Outbox.Add(new LogRange(peer.Next, last));
@@ -278,7 +278,7 @@ internal sealed class Replicator
         LogIndex previous = peer.Next.Previous;
         if (_protocol.Log.TermAt(previous) is not { } term)
         {
-            peer.NeedsSnapshot();
+            peer.BeginSnapshot();
             OfferSnapshot(peer);
             return;
         }
@@ -322,12 +322,12 @@ internal sealed class Replicator
     /// <summary>Strips command payloads for a witness. Configuration entries stay whole, because the witness needs them to vote.</summary>
     private static EntrySlice WithoutPayloads(ReadOnlyMemory<Entry> entries)
     {
-        Entry[] bare = entries.ToArray();
-        for (int i = 0; i < bare.Length; i++)
+        Entry[] stripped = entries.ToArray();
+        for (int i = 0; i < stripped.Length; i++)
         {
-            if (bare[i].Kind == EntryKind.Command)
-                bare[i] = new Entry(bare[i].Position, EntryKind.Command, default);
+            if (stripped[i].Kind == EntryKind.Command)
+                stripped[i] = new Entry(stripped[i].Position, EntryKind.Command, default);
         }
-        return EntrySlice.Outside(bare);
+        return EntrySlice.WithoutChunk(stripped);
     }
 }

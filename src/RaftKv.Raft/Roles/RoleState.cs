@@ -26,11 +26,11 @@ internal abstract class RoleState(Protocol protocol)
     }
 
     /// <summary>Called when the member wakes from quiescence.</summary>
-    public virtual void Woke()
+    public virtual void OnWake()
     {
     }
 
-    public virtual void LeaderKnown()
+    public virtual void OnLeaderChanged()
     {
     }
 
@@ -49,7 +49,7 @@ internal abstract class RoleState(Protocol protocol)
     public abstract ReceiveStatus Receive(Message message);
 
     /// <summary>Called when a member is found to have lost its disk.</summary>
-    public virtual void FoundAmnesia(NodeId node, long incarnation)
+    public virtual void OnDiskLost(NodeId node, long incarnation)
     {
     }
 
@@ -83,17 +83,17 @@ internal abstract class RoleState(Protocol protocol)
     public virtual ReadStatus Read(long requestId) => ReadStatus.NoLeader;
 
     /// <inheritdoc cref="RaftCore.Bootstrap"/>
-    public bool Bootstrap(Configuration founding)
+    public bool Bootstrap(Configuration initial)
     {
         if (Protocol.Log.LastIndex != LogIndex.Zero || !Protocol.Configuration.Voters.IsEmpty || Protocol.Leader != NodeId.None
-            || Protocol.SnapshotReceiver.IsUnderWay || founding.Voters.IsEmpty)
+            || Protocol.SnapshotReceiver.IsInProgress || initial.Voters.IsEmpty)
         {
             return false;
         }
 
         LogPosition first = new(new Term(1), new LogIndex(1));
         Protocol.Become(Role.Follower, Protocol.Term < first.Term ? first.Term : Protocol.Term, NodeId.None);
-        Protocol.Append(new Entry(first, EntryKind.Configuration, ConfigurationCodec.Encode(founding)));
+        Protocol.Append(new Entry(first, EntryKind.Configuration, ConfigurationCodec.Encode(initial)));
         return true;
     }
 
@@ -129,8 +129,8 @@ internal abstract class RoleState(Protocol protocol)
         List<ProposalResult> results = new(request.Proposals.Length);
         foreach (ref readonly Proposal proposal in request.Proposals.Span)
         {
-            bool mayBeTaken = request.Term == Protocol.Term && Protocol.MayHaveTaken(request.From, request.Session, proposal.RequestId);
-            if (!mayBeTaken)
+            bool mayBeAppended = request.Term == Protocol.Term && Protocol.MayHaveAppended(request.From, request.Session, proposal.RequestId);
+            if (!mayBeAppended)
                 results.Add(new ProposalResult(proposal.RequestId, ProposeStatus.NotLeader, default, Protocol.Leader));
         }
         if (results.Count == 0)

@@ -10,7 +10,7 @@ internal sealed class SnapshotReceiver(Protocol protocol)
     private LogPosition _atLeast;
     private long _receivedBytes;
 
-    public bool IsUnderWay => _from != NodeId.None;
+    public bool IsInProgress => _from != NodeId.None;
 
     public void Receive(SnapshotOffer offer)
     {
@@ -20,8 +20,8 @@ internal sealed class SnapshotReceiver(Protocol protocol)
             Acknowledge(offer.From, protocol.Commit);
             return;
         }
-        bool same = _from == offer.From && _atLeast >= offer.AtLeast;
-        if (!same)
+        bool isSameOffer = _from == offer.From && _atLeast >= offer.AtLeast;
+        if (!isSameOffer)
         {
             (_from, _atLeast, _receivedBytes) = (offer.From, offer.AtLeast, 0);
             // Use the committed configuration. An uncommitted change can be rolled back, and this member would then lack the data.
@@ -33,7 +33,7 @@ internal sealed class SnapshotReceiver(Protocol protocol)
 
     public void Progressed(long receivedBytes)
     {
-        if (!IsUnderWay)
+        if (!IsInProgress)
             return;
         _receivedBytes = receivedBytes;
         Report(failed: false);
@@ -41,10 +41,10 @@ internal sealed class SnapshotReceiver(Protocol protocol)
 
     public void Failed()
     {
-        if (!IsUnderWay)
+        if (!IsInProgress)
             return;
         Report(failed: true);
-        Forget();
+        Reset();
     }
 
     /// <summary>Acknowledges a durable, installed snapshot, so that the leader resumes appending after it.</summary>
@@ -52,10 +52,10 @@ internal sealed class SnapshotReceiver(Protocol protocol)
     {
         if (protocol.Leader != NodeId.None && protocol.Leader != protocol.Self)
             Acknowledge(protocol.Leader, position.Index);
-        Forget();
+        Reset();
     }
 
-    public void Forget() => (_from, _atLeast, _receivedBytes) = (NodeId.None, default, 0);
+    public void Reset() => (_from, _atLeast, _receivedBytes) = (NodeId.None, default, 0);
 
     private void Acknowledge(NodeId leader, LogIndex match) =>
         protocol.Outbox.SendAfterPersist(protocol.Messages.Acknowledge(leader, protocol.Term, match));

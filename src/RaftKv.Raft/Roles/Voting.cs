@@ -11,7 +11,7 @@ internal static class Voting
     public static ReceiveStatus Receive(Protocol protocol, PreVoteRequest request)
     {
         bool isNewTerm = request.Term > protocol.Term;
-        if (isNewTerm && IsBound(protocol, request))
+        if (isNewTerm && MustProtectLeader(protocol, request))
             return ReceiveStatus.LeaderInContact;
         // Ignore the request while a vote is being flushed. The response would be sent with that vote, and help to depose the newly elected leader.
         if (isNewTerm && protocol.VotedFor != NodeId.None && !protocol.IsVoteDurable)
@@ -30,22 +30,22 @@ internal static class Voting
     {
         if (request.Term < protocol.Term)
         {
-            Answer(protocol, request, granted: false);
+            Respond(protocol, request, granted: false);
             return ReceiveStatus.Stale;
         }
-        if (!request.Transfer && IsBound(protocol, request))
+        if (!request.Transfer && MustProtectLeader(protocol, request))
             return ReceiveStatus.LeaderInContact;
         if (request.Term > protocol.Term)
             protocol.Become(Role.Follower, request.Term, NodeId.None);
-        bool free = protocol.VotedFor == request.From || (protocol.VotedFor == NodeId.None && protocol.Leader == NodeId.None);
-        bool granted = IsUpToDate(protocol, request.Last) && free && !protocol.IsUnadmitted;
+        bool canVote = protocol.VotedFor == request.From || (protocol.VotedFor == NodeId.None && protocol.Leader == NodeId.None);
+        bool granted = IsUpToDate(protocol, request.Last) && canVote && !protocol.IsUnadmitted;
         if (granted)
         {
             protocol.VoteFor(request.From);
-            (protocol.Role as FollowerRole)?.Heard();
+            (protocol.Role as FollowerRole)?.ResetElectionTimer();
         }
-        (protocol.Role as CandidateRole)?.NoteRival(new Contender(request.From, request.Last));
-        Answer(protocol, request, granted);
+        (protocol.Role as CandidateRole)?.RecordRival(new CandidateRank(request.From, request.Last));
+        Respond(protocol, request, granted);
         return ReceiveStatus.Accepted;
     }
 
@@ -54,11 +54,11 @@ internal static class Voting
     /// blocks the current term (thesis 6.4.1), because this member may have restarted in a term in which it has not voted. A vote that was already
     /// granted may be repeated. Trace: lease_restart.
     /// </summary>
-    private static bool IsBound(Protocol protocol, Message request)
+    private static bool MustProtectLeader(Protocol protocol, Message request)
     {
         bool isNewTerm = request.Term > protocol.Term;
-        bool isSaidAgain = !isNewTerm && protocol.VotedFor == request.From;
-        return !isSaidAgain && (protocol.WithholdsVotes || (isNewTerm && protocol.Role.LeaderInContact));
+        bool isRepeatedVote = !isNewTerm && protocol.VotedFor == request.From;
+        return !isRepeatedVote && (protocol.WithholdsVotes || (isNewTerm && protocol.Role.LeaderInContact));
     }
 
     // Whether a candidate's log is at least as up to date as this member's (Raft 5.4.1). Otherwise a new leader could lack committed entries. A
@@ -73,8 +73,8 @@ internal static class Voting
         return false;
     }
 
-    private static void Answer(Protocol protocol, VoteRequest request, bool granted) =>
-        protocol.Promise(new VoteResponse
+    private static void Respond(Protocol protocol, VoteRequest request, bool granted) =>
+        protocol.SendAfterPersist(new VoteResponse
         {
             Header = protocol.HeaderTo(request.From),
             Granted = granted,

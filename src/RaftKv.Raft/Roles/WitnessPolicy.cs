@@ -16,9 +16,9 @@ internal readonly struct WitnessPolicy(Protocol protocol, Replicator replicator)
         get
         {
             Configuration configuration = protocol.Configuration;
-            LogIndex onAny = LogIndex.Max(HeldBy(1, configuration.Voters), HeldBy(1, configuration.VotersOutgoing));
-            LogIndex onEnough = LogIndex.Min(LimitOf(configuration.Voters), LimitOf(configuration.VotersOutgoing));
-            return LogIndex.Min(onAny, LogIndex.Max(onEnough, protocol.Commit));
+            LogIndex onAnyVoter = LogIndex.Max(LastWithCopies(1, configuration.Voters), LastWithCopies(1, configuration.VotersOutgoing));
+            LogIndex onEnoughVoters = LogIndex.Min(LimitOf(configuration.Voters), LimitOf(configuration.VotersOutgoing));
+            return LogIndex.Min(onAnyVoter, LogIndex.Max(onEnoughVoters, protocol.Commit));
         }
     }
 
@@ -46,19 +46,19 @@ internal readonly struct WitnessPolicy(Protocol protocol, Replicator replicator)
         foreach (NodeId voter in voters)
             available += IsDataVoter(voter) && replicator.Find(voter) is not { Availability.IsDown: true } ? 1 : 0;
         int failuresTolerated = (voters.Length - 1) / 2;
-        return available == 0 ? protocol.Log.LastIndex : HeldBy(Math.Min(available, failuresTolerated + 1), voters);
+        return available == 0 ? protocol.Log.LastIndex : LastWithCopies(Math.Min(available, failuresTolerated + 1), voters);
     }
 
     // Returns the last entry that is durable on the given number of data voters.
-    private LogIndex HeldBy(int copies, ReadOnlySpan<NodeId> voters)
+    private LogIndex LastWithCopies(int copies, ReadOnlySpan<NodeId> voters)
     {
         LogIndex last = LogIndex.Zero;
         foreach (NodeId voter in voters)
         {
-            LogIndex index = DataOf(voter);
+            LogIndex index = DurableIndexOf(voter);
             int holders = 0;
             foreach (NodeId other in voters)
-                holders += DataOf(other) >= index ? 1 : 0;
+                holders += DurableIndexOf(other) >= index ? 1 : 0;
             if (holders >= copies)
                 last = LogIndex.Max(last, index);
         }
@@ -66,7 +66,7 @@ internal readonly struct WitnessPolicy(Protocol protocol, Replicator replicator)
         return last;
     }
 
-    private LogIndex DataOf(NodeId voter) =>
+    private LogIndex DurableIndexOf(NodeId voter) =>
         voter == protocol.Self ? protocol.Log.Durable : replicator.Find(voter) is { IsWitness: false } peer ? peer.Match : LogIndex.Zero;
 
     private bool IsDataVoter(NodeId node) => protocol.Configuration.IsVoter(node) && !protocol.Configuration.IsWitness(node);

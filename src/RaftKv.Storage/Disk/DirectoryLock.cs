@@ -20,7 +20,7 @@ internal sealed class DirectoryLock : IDisposable
     private static readonly TimeSpan ScannerWaitMax = TimeSpan.FromSeconds(1);
 
     // The directories locked by this process. Some network file systems lock per process instead of per handle, and would allow a second lock.
-    private static readonly HashSet<string> HeldHere = new(StringComparer.Ordinal);
+    private static readonly HashSet<string> LockedDirectories = new(StringComparer.Ordinal);
 
     private readonly string _directory;
     private readonly SafeFileHandle _handle;
@@ -33,9 +33,9 @@ internal sealed class DirectoryLock : IDisposable
     /// <exception cref="StorageIoException">The file cannot be opened or locked.</exception>
     public static DirectoryLock Take(string directory)
     {
-        lock (HeldHere)
+        lock (LockedDirectories)
         {
-            if (!HeldHere.Add(directory))
+            if (!LockedDirectories.Add(directory))
                 throw new StorageLockedException($"{directory} is already open in this process.");
         }
 
@@ -46,7 +46,7 @@ internal sealed class DirectoryLock : IDisposable
         }
         catch
         {
-            Forget(directory);
+            Unregister(directory);
             throw;
         }
     }
@@ -58,13 +58,13 @@ internal sealed class DirectoryLock : IDisposable
         if (!OperatingSystem.IsWindows())
             LibC.Unlock(_handle);
         _handle.Dispose();
-        Forget(_directory);
+        Unregister(_directory);
     }
 
     /// <summary>Creates the exception for a failed attempt to lock.</summary>
     /// <param name="directory">The directory.</param>
     /// <param name="error">The error number of <c>flock</c>.</param>
-    internal static StorageException Refusal(string directory, int error) => LibC.IsWouldBlock(error)
+    internal static StorageException CreateLockError(string directory, int error) => LibC.IsWouldBlock(error)
         ? new StorageLockedException($"{directory} is locked by another live process.")
         : new StorageIoException(
             $"{directory} cannot be locked: {LibC.Describe(error)}. Two processes could write to it at once and destroy it, so it is not opened; "
@@ -78,7 +78,7 @@ internal sealed class DirectoryLock : IDisposable
         if (error == 0)
             return file;
         file.Dispose();
-        throw Refusal(directory, error);
+        throw CreateLockError(directory, error);
     }
 
     private static SafeFileHandle OpenUnshared(string directory, string path)
@@ -87,7 +87,7 @@ internal sealed class DirectoryLock : IDisposable
         {
             return BusyFiles.Open(() => File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None), ScannerWaitMax);
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
             throw OsErrors.IsSharingViolation(error)
                 ? new StorageLockedException($"{directory} is locked by another live process.", error)
@@ -95,9 +95,9 @@ internal sealed class DirectoryLock : IDisposable
         }
     }
 
-    private static void Forget(string directory)
+    private static void Unregister(string directory)
     {
-        lock (HeldHere)
-            HeldHere.Remove(directory);
+        lock (LockedDirectories)
+            LockedDirectories.Remove(directory);
     }
 }

@@ -11,7 +11,7 @@ namespace RaftKv;
 internal static partial class DiskFlush
 {
     private const int Interrupted = 4;
-    private const int Invalid = 22;
+    private const int InvalidArgument = 22;
     private const int NoSuchControl = 25;
     private const int NotSupportedDarwin = 45;
     private const int FullSyncDarwin = 51;
@@ -19,23 +19,23 @@ internal static partial class DiskFlush
     private const int CloseOnExecDarwin = 0x1000000;
 
     /// <summary>Flushes a file's data, and at least the metadata that is needed to read it.</summary>
-    public static int OfFile(SafeFileHandle file) => OperatingSystem.IsLinux() ? Call(FDataSync, file) : OfAll(file);
+    public static int FlushFile(SafeFileHandle file) => OperatingSystem.IsLinux() ? RetryOnInterrupt(FDataSync, file) : FlushFully(file);
 
     /// <summary>Flushes a directory's entries. Not available on Windows.</summary>
-    public static int OfDirectory(SafeFileHandle directory) => OfAll(directory);
+    public static int FlushDirectory(SafeFileHandle directory) => FlushFully(directory);
 
     /// <summary>
     /// Flushes a directory by path. It succeeds without a flush on Windows, which journals names, and on network file systems that lack the call.
     /// </summary>
-    public static int OfDirectory(string path)
+    public static int FlushDirectory(string path)
     {
         if (OperatingSystem.IsWindows())
             return 0;
         using SafeFileHandle? directory = OpenDirectory(path, out int error);
         if (directory is null)
             return error;
-        error = OfDirectory(directory);
-        return error == Invalid ? 0 : error;
+        error = FlushDirectory(directory);
+        return error == InvalidArgument ? 0 : error;
     }
 
     /// <summary>Opens a directory for flushing. On failure, returns null and the error number. Not available on Windows.</summary>
@@ -51,18 +51,19 @@ internal static partial class DiskFlush
         return descriptor < 0 ? null : new SafeFileHandle(descriptor, ownsHandle: true);
     }
 
-    private static int OfAll(SafeFileHandle file)
+    private static int FlushFully(SafeFileHandle file)
     {
         if (OperatingSystem.IsWindows())
             return FlushFileBuffers(file) != 0 ? 0 : Marshal.GetHRForLastWin32Error();
         // On macOS, fsync does not flush the device's cache. So use fsync only if the file system does not support F_FULLFSYNC.
         if (OperatingSystem.IsMacOS()
-            && Call(static handle => Control(handle, FullSyncDarwin), file) is not (Invalid or NoSuchControl or NotSupportedDarwin) and var error)
+            && RetryOnInterrupt(static handle => Control(handle, FullSyncDarwin), file) is not (InvalidArgument or NoSuchControl
+                or NotSupportedDarwin) and var error)
             return error;
-        return Call(FSync, file);
+        return RetryOnInterrupt(FSync, file);
     }
 
-    private static int Call(Func<SafeFileHandle, int> flush, SafeFileHandle file)
+    private static int RetryOnInterrupt(Func<SafeFileHandle, int> flush, SafeFileHandle file)
     {
         int error;
         do

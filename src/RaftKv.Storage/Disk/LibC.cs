@@ -22,10 +22,10 @@ internal static partial class LibC
     private const uint OwnerOnly = 0b110_000_000;
     private const int FileSizeLimit = 1;
     private const int Exclusive = 2;
-    private const int AtOnce = 4;
+    private const int NonBlocking = 4;
     private const int Unlocked = 8;
-    private const int Data = 3;
-    private const int Hole = 4;
+    private const int SeekData = 3;
+    private const int SeekHole = 4;
     private const int WaitForWritesBegun = 1;
     private const int BeginWrites = 2;
     private const int NotImplemented = 38;
@@ -33,7 +33,7 @@ internal static partial class LibC
     private const int CloseOnExecDarwin = 0x1000000;
 
     /// <summary>Whether an error number means a full device, an exceeded quota or an exceeded file size limit.</summary>
-    public static bool IsNoRoom(int error) =>
+    public static bool IsOutOfSpace(int error) =>
         error is NoSpace or FileTooLarge || error == (OperatingSystem.IsLinux() ? QuotaExceededLinux : QuotaExceededDarwin);
 
     /// <summary>Whether an error number means that the lock is already held.</summary>
@@ -46,10 +46,10 @@ internal static partial class LibC
     /// <remarks>A process that exceeds the limit is killed by a signal.</remarks>
     public static long FileBytesMax()
     {
-        Limit limit = default;
+        ResourceLimit limit = default;
         if (GetLimit(FileSizeLimit, ref limit) != 0)
             return long.MaxValue;
-        return (long)Math.Min(limit.Present, long.MaxValue);
+        return (long)Math.Min(limit.Soft, long.MaxValue);
     }
 
     /// <summary>Starts writeback of a range to the device. Linux only. Returns zero or the error number.</summary>
@@ -58,11 +58,11 @@ internal static partial class LibC
     /// <summary>Waits for a range's writeback to complete. Linux only. Returns zero or the error number.</summary>
     public static int AwaitWriteBack(SafeFileHandle file, long offset, long length) => WriteBack(file, offset, length, WaitForWritesBegun);
 
-    private static int WriteBack(SafeFileHandle file, long offset, long length, int what)
+    private static int WriteBack(SafeFileHandle file, long offset, long length, int flags)
     {
         int error;
         do
-            error = SyncFileRange(file, offset, length, what) == 0 ? 0 : Marshal.GetLastPInvokeError();
+            error = SyncFileRange(file, offset, length, flags) == 0 ? 0 : Marshal.GetLastPInvokeError();
         while (error == Interrupted);
         return error == NotImplemented ? 0 : error;
     }
@@ -72,7 +72,7 @@ internal static partial class LibC
     {
         int error;
         do
-            error = FLock(file, Exclusive | AtOnce) == 0 ? 0 : Marshal.GetLastPInvokeError();
+            error = FLock(file, Exclusive | NonBlocking) == 0 ? 0 : Marshal.GetLastPInvokeError();
         while (error == Interrupted);
         return error;
     }
@@ -99,10 +99,10 @@ internal static partial class LibC
         long end = 0;
         while (end < length)
         {
-            long data = Seek(file, end, Data);
+            long data = Seek(file, end, SeekData);
             if (data < 0 && Marshal.GetLastPInvokeError() == NoSuchAddress)
                 return end;
-            end = data < 0 ? -1 : Seek(file, data, Hole);
+            end = data < 0 ? -1 : Seek(file, data, SeekHole);
             if (end < 0)
                 return length;
         }
@@ -127,13 +127,13 @@ internal static partial class LibC
     /// </remarks>
     public static int CreateEmpty(string path)
     {
-        int created;
-        while ((created = Create(path, OwnerOnly)) < 0)
+        int descriptor;
+        while ((descriptor = Create(path, OwnerOnly)) < 0)
         {
             if (Marshal.GetLastPInvokeError() is not Interrupted and var error)
                 return error;
         }
-        new SafeFileHandle(created, ownsHandle: true).Dispose();
+        new SafeFileHandle(descriptor, ownsHandle: true).Dispose();
         return 0;
     }
 
@@ -154,7 +154,7 @@ internal static partial class LibC
     private static partial int SyncFileRange(SafeFileHandle file, long offset, long length, int flags);
 
     [LibraryImport("libc", EntryPoint = "getrlimit")]
-    private static partial int GetLimit(int what, ref Limit limit);
+    private static partial int GetLimit(int what, ref ResourceLimit limit);
 
     [LibraryImport("libc", EntryPoint = "flock", SetLastError = true)]
     private static partial int FLock(SafeFileHandle file, int operation);
@@ -171,9 +171,9 @@ internal static partial class LibC
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int OpenPath(string path, int flags);
 
-    private struct Limit
+    private struct ResourceLimit
     {
-        public ulong Present;
-        public ulong Possible;
+        public ulong Soft;
+        public ulong Hard;
     }
 }

@@ -40,14 +40,14 @@ public sealed class OsDirectory : IStorageDirectory
         SupportedProcessor.Require();
         try
         {
-            string full = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
+            string fullPath = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
             if (creates)
-                CreateDurably(full);
-            else if (!IsDirectory(full))
+                CreateDurably(fullPath);
+            else if (!IsDirectory(fullPath))
                 return null;
-            return new OsDirectory(full, OpenHandle(full));
+            return new OsDirectory(fullPath, OpenHandle(fullPath));
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
             throw OsErrors.Translate($"Opening the directory {path} failed", error);
         }
@@ -78,7 +78,7 @@ public sealed class OsDirectory : IStorageDirectory
             names.Sort(StringComparer.Ordinal);
             return names;
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
             throw OsErrors.Translate($"Listing {Path} failed", error);
         }
@@ -90,9 +90,9 @@ public sealed class OsDirectory : IStorageDirectory
         string path = Resolve(name);
         try
         {
-            return Look(path) is { } found && !found.HasFlag(FileAttributes.Directory);
+            return TryGetAttributes(path) is { } attributes && !attributes.HasFlag(FileAttributes.Directory);
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
             throw OsErrors.Translate($"Checking whether {path} exists failed", error);
         }
@@ -128,7 +128,7 @@ public sealed class OsDirectory : IStorageDirectory
                     File.Move(source, target, replaces);
             });
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
             throw OsErrors.Translate($"Renaming {from} to {to} in {Path} failed", error);
         }
@@ -142,7 +142,7 @@ public sealed class OsDirectory : IStorageDirectory
         {
             BusyFiles.Delete(Resolve(name));
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
             throw OsErrors.Translate($"Deleting {name} in {Path} failed", error);
         }
@@ -155,7 +155,7 @@ public sealed class OsDirectory : IStorageDirectory
     public void Flush()
     {
         ThrowIfFailed();
-        int error = _handle is null ? 0 : DiskFlush.OfDirectory(_handle);
+        int error = _handle is null ? 0 : DiskFlush.FlushDirectory(_handle);
         if (error == 0)
             return;
         _failed = true;
@@ -170,7 +170,7 @@ public sealed class OsDirectory : IStorageDirectory
 
     // Returns a path's attributes, or null only if the system reports that the path does not exist. File.Exists and Directory.Exists return false on
     // any error, so a briefly unreadable store would be replaced by an empty store.
-    private static FileAttributes? Look(string path)
+    private static FileAttributes? TryGetAttributes(string path)
     {
         try
         {
@@ -182,7 +182,7 @@ public sealed class OsDirectory : IStorageDirectory
         }
     }
 
-    private static bool IsDirectory(string path) => Look(path) is { } found && found.HasFlag(FileAttributes.Directory);
+    private static bool IsDirectory(string path) => TryGetAttributes(path) is { } attributes && attributes.HasFlag(FileAttributes.Directory);
 
     private static void CreateDurably(string path)
     {
@@ -196,7 +196,7 @@ public sealed class OsDirectory : IStorageDirectory
             Directory.CreateDirectory(path);
         else
             Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        if (DiskFlush.OfDirectory(parent) is not 0 and var error)
+        if (DiskFlush.FlushDirectory(parent) is not 0 and var error)
             throw new IOException($"flushing {parent}: {LibC.Describe(error)}", error);
     }
 
@@ -207,7 +207,7 @@ public sealed class OsDirectory : IStorageDirectory
         return DiskFlush.OpenDirectory(path, out int error) ?? throw new IOException(LibC.Describe(error), error);
     }
 
-    private OsFile OpenFile(string name, FileMode mode, string doing)
+    private OsFile OpenFile(string name, FileMode mode, string operation)
     {
         ThrowIfFailed();
         string path = Resolve(name);
@@ -217,17 +217,17 @@ public sealed class OsDirectory : IStorageDirectory
             long lengthMax = OperatingSystem.IsWindows() ? long.MaxValue : LibC.FileBytesMax();
             // Create the file through libc, because .NET would give all users access to it. If it already exists, the mode stays CreateNew, so the
             // open fails.
-            if (mode == FileMode.CreateNew && !OperatingSystem.IsWindows() && Look(path) is null)
+            if (mode == FileMode.CreateNew && !OperatingSystem.IsWindows() && TryGetAttributes(path) is null)
             {
-                if (LibC.CreateEmpty(path) is not 0 and var refusal)
-                    throw new IOException(LibC.Describe(refusal), refusal);
+                if (LibC.CreateEmpty(path) is not 0 and var errorNumber)
+                    throw new IOException(LibC.Describe(errorNumber), errorNumber);
                 mode = FileMode.Open;
             }
             return new OsFile(path, BusyFiles.Open(() => File.OpenHandle(path, mode, FileAccess.ReadWrite, share)), lengthMax);
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
-            throw OsErrors.Translate($"{doing} {path} failed", error);
+            throw OsErrors.Translate($"{operation} {path} failed", error);
         }
     }
 

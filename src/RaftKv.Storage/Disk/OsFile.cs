@@ -14,7 +14,7 @@ internal sealed class OsFile : IStorageFile
     private readonly SafeFileHandle _handle;
     private readonly long _lengthMax;
     private long _length;
-    private (long Offset, long Length) _writtenBack;    // the range of the last BeginWriteBack call
+    private (long Offset, long Length) _lastWriteBack;    // the range of the last BeginWriteBack call
     private volatile bool _failed;
 
     /// <summary>Wraps an open file.</summary>
@@ -46,7 +46,7 @@ internal sealed class OsFile : IStorageFile
             {
                 read = RandomAccess.Read(_handle, destination, offset);
             }
-            catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+            catch (Exception error) when (OsErrors.IsSystemError(error))
             {
                 throw new StorageIoException($"Reading {_path} at offset {offset} failed: {error.Message}", error);
             }
@@ -66,7 +66,7 @@ internal sealed class OsFile : IStorageFile
         {
             RandomAccess.Write(_handle, source, offset);
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
             throw OsErrors.Translate($"Writing {source.Length} bytes to {_path} at offset {offset} failed", error);
         }
@@ -85,7 +85,7 @@ internal sealed class OsFile : IStorageFile
             if (length <= _length || !TryAllocate(length))
                 RandomAccess.SetLength(_handle, length);
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
             throw OsErrors.Translate($"Setting the length of {_path} to {length} bytes failed", error);
         }
@@ -99,12 +99,12 @@ internal sealed class OsFile : IStorageFile
         if (!OperatingSystem.IsLinux())
             return;
         // The kernel reports a writeback error only once, so the next flush would miss it. Treat it as a failed flush here.
-        int error = _writtenBack.Length > 0 ? LibC.AwaitWriteBack(_handle, _writtenBack.Offset, _writtenBack.Length) : 0;
+        int error = _lastWriteBack.Length > 0 ? LibC.AwaitWriteBack(_handle, _lastWriteBack.Offset, _lastWriteBack.Length) : 0;
         if (error == 0 && length > 0)
             error = LibC.BeginWriteBack(_handle, offset, length);
         if (error != 0)
             Fail(new IOException($"sync_file_range: {LibC.Describe(error)}", error));
-        _writtenBack = (offset, length);
+        _lastWriteBack = (offset, length);
     }
 
     public void Evict(long offset, long length)
@@ -118,11 +118,11 @@ internal sealed class OsFile : IStorageFile
         ThrowIfFailed();
         try
         {
-            int error = DiskFlush.OfFile(_handle);
+            int error = DiskFlush.FlushFile(_handle);
             if (error != 0)
                 throw new IOException(LibC.Describe(error), error);
         }
-        catch (Exception error) when (OsErrors.IsFromTheSystem(error))
+        catch (Exception error) when (OsErrors.IsSystemError(error))
         {
             Fail(error);
         }
@@ -135,8 +135,8 @@ internal sealed class OsFile : IStorageFile
     {
         _failed = true;
         FileCache.Evict(_handle, 0, 0);
-        string what = $"Flushing {_path} failed, so its content on disk is unknown";
-        throw new StorageFailedException($"{what}: {error.Message}", OsErrors.IsNoRoom(error) ? OsErrors.Translate(what, error) : error);
+        string message = $"Flushing {_path} failed, so its content on disk is unknown";
+        throw new StorageFailedException($"{message}: {error.Message}", OsErrors.IsOutOfSpace(error) ? OsErrors.Translate(message, error) : error);
     }
 
     public void Dispose() => _handle.Dispose();
@@ -146,7 +146,7 @@ internal sealed class OsFile : IStorageFile
         if (!OperatingSystem.IsLinux())
             return false;
         int error = LibC.Allocate(_handle, _length, length - _length);
-        if (LibC.IsNoRoom(error))
+        if (LibC.IsOutOfSpace(error))
         {
             RandomAccess.SetLength(_handle, _length);
             throw new IOException(LibC.Describe(error), error);

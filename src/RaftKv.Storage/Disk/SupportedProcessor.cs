@@ -6,14 +6,14 @@ internal static class SupportedProcessor
     /// <exception cref="StoragePlatformException">The processor or process is not supported.</exception>
     public static void Require()
     {
-        if (Refusal(IntPtr.Size, BitConverter.IsLittleEndian) is { } refusal)
-            throw new StoragePlatformException(refusal);
+        if (UnsupportedReason(IntPtr.Size, BitConverter.IsLittleEndian) is { } reason)
+            throw new StoragePlatformException(reason);
     }
 
     /// <summary>Returns the reason that a platform is not supported, or null if it is.</summary>
     /// <param name="pointerBytes">The size of a pointer.</param>
     /// <param name="isLittleEndian">Whether the processor is little-endian.</param>
-    public static string? Refusal(int pointerBytes, bool isLittleEndian)
+    public static string? UnsupportedReason(int pointerBytes, bool isLittleEndian)
     {
         if (pointerBytes < sizeof(long))
             return "RaftKv needs a 64-bit process, and this one has 32 bits: run it with the 64-bit runtime.";

@@ -37,17 +37,17 @@ internal static partial class WindowsRename
     [SupportedOSPlatform("windows")]
     public static bool TryReplace(string from, string to)
     {
-        using SafeFileHandle file = CreateFile(Extended(from), Delete | Synchronize, ShareAll, 0, OpenExisting, 0, 0);
+        using SafeFileHandle file = CreateFile(ToExtendedPath(from), Delete | Synchronize, ShareAll, 0, OpenExisting, 0, 0);
         if (file.IsInvalid)
             throw Failure(Marshal.GetLastPInvokeError());
-        byte[] request = Request(Extended(to));
+        byte[] request = BuildRenameInfo(ToExtendedPath(to));
         if (SetFileInformation(file, FileRenameInfoEx, request, request.Length) != 0)
             return true;
         int error = Marshal.GetLastPInvokeError();
         return error is InvalidFunction or NotSupported or InvalidParameter ? false : throw Failure(error);
     }
 
-    internal static string Extended(string path)
+    internal static string ToExtendedPath(string path)
     {
         if (path.Length <= PlainPathMax || path.StartsWith(@"\\?\", StringComparison.Ordinal))
             return path;
@@ -56,7 +56,7 @@ internal static partial class WindowsRename
 
     /// <summary>Builds the FILE_RENAME_INFO structure.</summary>
     /// <param name="to">The new name, with its full path.</param>
-    internal static byte[] Request(string to)
+    internal static byte[] BuildRenameInfo(string to)
     {
         int nameBytes = Encoding.Unicode.GetByteCount(to);
         byte[] request = new byte[NameOffset + nameBytes + sizeof(char) + sizeof(ushort)];

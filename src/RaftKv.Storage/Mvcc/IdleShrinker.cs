@@ -23,21 +23,21 @@ internal sealed class IdleShrinker(MvccStore store, int pauseMilliseconds) : IDi
     // The pages to move while the writer is blocked. Moving this many takes under a millisecond if they are cached.
     private const int PagesPerSlice = 64;
 
-    private readonly object _turn = new();
+    private readonly object _gate = new();
     private Thread? _thread;
-    private ExceptionDispatchInfo? _defect;     // rethrown by the next Watch call, because this thread has no caller
+    private ExceptionDispatchInfo? _failure;     // rethrown by the next Watch call, because this thread has no caller
     private int _pauseGrowth = 1;
     private volatile bool _isClosed;
 
     private TreeShrinker Shrinker => store.Trees.Shrinker;
 
     /// <summary>Starts the background thread if the file has surplus pages.</summary>
-    public void Watch()
+    public void StartIfNeeded()
     {
-        _defect?.Throw();
-        if (Shrinker.PagesToSpare == 0)
+        _failure?.Throw();
+        if (Shrinker.SurplusPages == 0)
             return;
-        lock (_turn)
+        lock (_gate)
         {
             if (_thread is not null || _isClosed)
                 return;
@@ -47,18 +47,18 @@ internal sealed class IdleShrinker(MvccStore store, int pauseMilliseconds) : IDi
     }
 
     /// <summary>Releases the surplus pages, concurrently with readers and the writer.</summary>
-    /// <param name="pagesMadeMax">The call stops when <see cref="TreeShrinker.PagesMade"/> exceeds this value.</param>
+    /// <param name="pagesCreatedMax">The call stops when <see cref="TreeShrinker.PagesCreated"/> exceeds this value.</param>
     /// <returns>False if the file is still too long although the writer did not interrupt the work.</returns>
-    public bool GiveBack(long pagesMadeMax = long.MaxValue)
+    public bool ReleaseSurplus(long pagesCreatedMax = long.MaxValue)
     {
         for (int round = 0; round < RoundsMax && !_isClosed; round++)
         {
             store.Checkpoint();
-            if (Shrinker.PagesToSpare == 0)
+            if (Shrinker.SurplusPages == 0)
                 return true;
             do
             {
-                if (Shrinker.PagesMade > pagesMadeMax)
+                if (Shrinker.PagesCreated > pagesCreatedMax)
                     return true;
                 store.Trees.YieldToWaiter();
             }
@@ -66,27 +66,27 @@ internal sealed class IdleShrinker(MvccStore store, int pauseMilliseconds) : IDi
         }
         if (!_isClosed)
             store.Checkpoint();
-        return Shrinker.PagesToSpare == 0;
+        return Shrinker.SurplusPages == 0;
     }
 
     private void Run()
     {
         try
         {
-            while (WaitForRest())
-                _pauseGrowth = TryGiveBack() ? 1 : Math.Min(2 * _pauseGrowth, PauseGrowthMax);
+            while (WaitUntilIdle())
+                _pauseGrowth = TryReleaseSurplus() ? 1 : Math.Min(2 * _pauseGrowth, PauseGrowthMax);
         }
         catch (Exception exception)
         {
-            _defect = ExceptionDispatchInfo.Capture(exception);
+            _failure = ExceptionDispatchInfo.Capture(exception);
         }
     }
 
-    private bool TryGiveBack()
+    private bool TryReleaseSurplus()
     {
         try
         {
-            return GiveBack(Shrinker.PagesMade + Shrinker.PagesToSpare / PausesMin);
+            return ReleaseSurplus(Shrinker.PagesCreated + Shrinker.SurplusPages / PausesMin);
         }
         catch (StorageException exception) when (exception is StorageFullException or StorageBusyException)
         {
@@ -95,15 +95,15 @@ internal sealed class IdleShrinker(MvccStore store, int pauseMilliseconds) : IDi
     }
 
     // Waits until the store is nearly idle. Returns false if there are no surplus pages, or the store is closing.
-    private bool WaitForRest()
+    private bool WaitUntilIdle()
     {
-        lock (_turn)
+        lock (_gate)
         {
-            while (!_isClosed && Shrinker.PagesToSpare > 0)
+            while (!_isClosed && Shrinker.SurplusPages > 0)
             {
-                long made = Shrinker.PagesMade;
-                Monitor.Wait(_turn, pauseMilliseconds * _pauseGrowth);
-                if (!_isClosed && !store.CompactionPending && (Shrinker.PagesMade - made) * PausesMin < Shrinker.PagesToSpare)
+                long createdBefore = Shrinker.PagesCreated;
+                Monitor.Wait(_gate, pauseMilliseconds * _pauseGrowth);
+                if (!_isClosed && !store.CompactionPending && (Shrinker.PagesCreated - createdBefore) * PausesMin < Shrinker.SurplusPages)
                     return true;
             }
             // Clear this under the lock, so that the next Watch call starts a new thread.
@@ -116,11 +116,11 @@ internal sealed class IdleShrinker(MvccStore store, int pauseMilliseconds) : IDi
     public void Dispose()
     {
         Thread? thread;
-        lock (_turn)
+        lock (_gate)
         {
             _isClosed = true;
             thread = _thread;
-            Monitor.PulseAll(_turn);
+            Monitor.PulseAll(_gate);
         }
         thread?.Join();
     }

@@ -14,7 +14,7 @@ public sealed class MvccCursor
 {
     private readonly VersionReader _versions;
     private readonly BTreeCursor _cursor;
-    private byte[] _copied = [];
+    private byte[] _copyBuffer = [];
 
     internal MvccCursor(VersionReader versions)
     {
@@ -30,7 +30,7 @@ public sealed class MvccCursor
     {
         get
         {
-            ReadOnlySpan<byte> stored = Stored(out bool isRun);
+            ReadOnlySpan<byte> stored = GetStoredBytes(out bool isRun);
             return isRun ? ReadRun(VersionRecord.Parse(stored, isRun)) : VersionRecord.ValueOf(stored);
         }
     }
@@ -51,7 +51,7 @@ public sealed class MvccCursor
     {
         get
         {
-            ReadOnlySpan<byte> stored = Stored(out bool isRun);
+            ReadOnlySpan<byte> stored = GetStoredBytes(out bool isRun);
             return VersionRecord.Parse(stored, isRun);
         }
     }
@@ -74,16 +74,16 @@ public sealed class MvccCursor
     /// <summary>Moves to the previous key. Returns false before the first key.</summary>
     public bool MovePrevious() => _cursor.MovePrevious();
 
-    private ReadOnlySpan<byte> Stored(out bool isRun)
+    private ReadOnlySpan<byte> GetStoredBytes(out bool isRun)
     {
-        if (BufferedVersion.Count(_versions.Trees) == 0 || !TryCopyWaiting(out ReadOnlySpan<byte> version))
-            return _cursor.Stored(out isRun);
+        if (BufferedVersion.Count(_versions.Trees) == 0 || !TryCopyBuffered(out ReadOnlySpan<byte> version))
+            return _cursor.GetStoredBytes(out isRun);
         isRun = false;
         return version;
     }
 
     // Copies the key's waiting version, if it has one. A copy is needed because the cursor pins only its own leaf.
-    private bool TryCopyWaiting(out ReadOnlySpan<byte> version)
+    private bool TryCopyBuffered(out ReadOnlySpan<byte> version)
     {
         ReadOnlySpan<byte> key = _cursor.Key;
         _versions.Reader.Pin();
@@ -91,8 +91,8 @@ public sealed class MvccCursor
         {
             if (!BufferedVersion.TryGet(_versions.Reader, _versions.Trees, key, out version))
                 return false;
-            version.CopyTo(Scratch.Reserve(ref _copied, version.Length));
-            version = _copied.AsSpan(0, version.Length);
+            version.CopyTo(Scratch.Reserve(ref _copyBuffer, version.Length));
+            version = _copyBuffer.AsSpan(0, version.Length);
             return true;
         }
         finally
@@ -106,8 +106,8 @@ public sealed class MvccCursor
         int length = checked((int)record.ValueLength);
         try
         {
-            record.CopyValue(_versions.Reader, _versions.Trees, Scratch.Reserve(ref _copied, length));
-            return _copied.AsSpan(0, length);
+            record.CopyValue(_versions.Reader, _versions.Trees, Scratch.Reserve(ref _copyBuffer, length));
+            return _copyBuffer.AsSpan(0, length);
         }
         finally
         {

@@ -62,7 +62,7 @@ public sealed class MvccOptions
     public bool WritesAhead { get; init; }
 
     /// <summary>How long the store must be nearly idle before it releases the free pages that it needs only under load.</summary>
-    internal int RestMilliseconds { get; init; } = 1000;
+    internal int IdleMilliseconds { get; init; } = 1000;
 
     internal const long ReserveBytesDefault = 4L << 20;
 

@@ -18,7 +18,7 @@ public sealed class MvccStore : IDisposable
     public const long ValueBytesMax = 1L << 30;
 
     /// <summary>Format version 4. Programs have this constant compiled in, so it no longer grows; use <see cref="NewestFormat"/>.</summary>
-    public const int FormatMax = StoreFormat.Waiting;
+    public const int FormatMax = StoreFormat.Buffered;
 
     /// <summary>Name of the file in its directory.</summary>
     public const string FileName = "store.db";
@@ -29,7 +29,7 @@ public sealed class MvccStore : IDisposable
 
     // SwitchTo replaces the trees while readers run, so a reader must read this field only once.
     private volatile TreeStore _store;
-    private Housekeeper _housekeeper;
+    private StoreMaintenance _maintenance;
 
     private MvccStore(TreeStore store, MvccOptions options)
     {
@@ -60,7 +60,7 @@ public sealed class MvccStore : IDisposable
     /// when <see cref="Tidy"/> has freed space that only a checkpoint can release.
     /// </summary>
     public bool CheckpointDue => _store.SinceDurable.InBytes(_store.PageSizeBytes) >= _options.CheckpointBytes
-        || _store.Cache.Dirty.Bytes > _options.DirtyBytesMax || _housekeeper.AwaitsCheckpoint;
+        || _store.Cache.Dirty.Bytes > _options.DirtyBytesMax || _maintenance.AwaitsCheckpoint;
 
     /// <summary>Whether compacted versions wait to be removed by <see cref="Tidy"/>.</summary>
     public bool CompactionPending
@@ -96,13 +96,13 @@ public sealed class MvccStore : IDisposable
 
     internal VersionWriter Writer { get; private set; }
 
-    internal BufferedVersions Waiting { get; private set; }
+    internal BufferedVersions Buffered { get; private set; }
 
     internal KeyEraser Eraser { get; private set; }
 
     internal BlobWriter Blobs { get; private set; }
 
-    internal IdleShrinker Resting { get; private set; }
+    internal IdleShrinker IdleShrinker { get; private set; }
 
     internal TreeStore Trees => _store;
 
@@ -126,7 +126,7 @@ public sealed class MvccStore : IDisposable
     /// <exception cref="StorageFailedException">An earlier checkpoint failed; reopen the store.</exception>
     public MvccWriteTransaction BeginWrite()
     {
-        _store.Pace(_options.CheckpointBytes);
+        _store.Throttle(_options.CheckpointBytes);
         return BeginSlice();
     }
 
@@ -181,10 +181,10 @@ public sealed class MvccStore : IDisposable
     /// <summary>
     /// Lets <see cref="Tidy"/> try again to shrink the file, after a reader prevented it. Call it periodically while the disk is full.
     /// </summary>
-    public void ShrinkAgain() => _housekeeper.TryAgain();
+    public void ShrinkAgain() => _maintenance.RetryShrinking();
 
     /// <summary>Whether <see cref="Tidy"/> has something to do.</summary>
-    public bool TidyDue => _housekeeper.IsDue;
+    public bool TidyDue => _maintenance.IsDue;
 
     /// <summary>
     /// Does one step of deferred maintenance, in its own batches: merges buffered versions into their leaves, removes compacted versions, converts
@@ -196,15 +196,15 @@ public sealed class MvccStore : IDisposable
     public bool Tidy(int stepsMax = 64)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(stepsMax);
-        if (_housekeeper.SweepDue)
+        if (_maintenance.SweepDue)
             CompactStep(stepsMax);
-        else if (_housekeeper.ShrinkDue)
+        else if (_maintenance.ShrinkDue)
             ShrinkStep(stepsMax);
         // Do these last, because they fail on a full disk, and the other steps free space.
-        SettleStep(stepsMax);
+        MergeStep(stepsMax);
         ConvertStep(stepsMax);
         if (_options.WritesAhead)
-            Resting.Watch();
+            IdleShrinker.StartIfNeeded();
         return TidyDue;
     }
 
@@ -218,7 +218,7 @@ public sealed class MvccStore : IDisposable
     /// <summary>Closes the store without a checkpoint. Batches after <see cref="Durable"/> are lost, unless you replay them from a log.</summary>
     public void Dispose()
     {
-        Resting.Dispose();
+        IdleShrinker.Dispose();
         _store.Dispose();
     }
 
@@ -242,7 +242,7 @@ public sealed class MvccStore : IDisposable
     internal IDisposable SwitchTo(IStorageDirectory directory, string name)
     {
         TreeStore old = _store;
-        Resting.Dispose();
+        IdleShrinker.Dispose();
         try
         {
             TemporaryFile.Commit(directory, name, FileName, replaces: true);
@@ -264,16 +264,16 @@ public sealed class MvccStore : IDisposable
     internal MvccWriteTransaction BeginSlice() => new(this, _store);
 
     /// <summary>Removes about the given number of compacted versions in a separate batch. Returns true if more remain.</summary>
-    internal bool CompactStep(int changesMax = 1000) => _housekeeper.Sweep(changesMax);
+    internal bool CompactStep(int changesMax = 1000) => _maintenance.Sweep(changesMax);
 
     /// <summary>Merges waiting versions into their leaves in a separate batch. Returns true if it ran a batch.</summary>
-    internal bool SettleStep(int versionsMax = 64) => _housekeeper.Settle(versionsMax);
+    internal bool MergeStep(int versionsMax = 64) => _maintenance.MergeBuffered(versionsMax);
 
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
-    internal bool ConvertStep(int pagesMax = 64) => _housekeeper.Convert(pagesMax);
+    internal bool ConvertStep(int pagesMax = 64) => _maintenance.Convert(pagesMax);
 
     /// <summary>Moves pages from the end of the file into gaps, in a separate batch. Returns true if the round is unfinished.</summary>
-    internal bool ShrinkStep(int pagesMax = 256) => _housekeeper.Shrink(pagesMax);
+    internal bool ShrinkStep(int pagesMax = 256) => _maintenance.Shrink(pagesMax);
 
     internal static void CheckLimits(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
@@ -283,15 +283,15 @@ public sealed class MvccStore : IDisposable
             throw new ArgumentException($"The value has {value.Length} bytes, but the limit is {ValueBytesMax} bytes.", nameof(value));
     }
 
-    [MemberNotNull(nameof(_store), nameof(_housekeeper), nameof(Waiting), nameof(Writer), nameof(Eraser), nameof(Blobs), nameof(Resting))]
+    [MemberNotNull(nameof(_store), nameof(_maintenance), nameof(Buffered), nameof(Writer), nameof(Eraser), nameof(Blobs), nameof(IdleShrinker))]
     private void Attach(TreeStore store)
     {
-        Waiting = new BufferedVersions(store, _options);
-        Writer = new VersionWriter(store, Waiting);
-        Eraser = new KeyEraser(store, Writer, Waiting);
+        Buffered = new BufferedVersions(store, _options);
+        Writer = new VersionWriter(store, Buffered);
+        Eraser = new KeyEraser(store, Writer, Buffered);
         Blobs = new BlobWriter(store);
-        _housekeeper = new Housekeeper(this, store, shrinksAtRest: _options.WritesAhead);
-        Resting = new IdleShrinker(this, _options.RestMilliseconds);
+        _maintenance = new StoreMaintenance(this, store, shrinksWhenIdle: _options.WritesAhead);
+        IdleShrinker = new IdleShrinker(this, _options.IdleMilliseconds);
         _store = store;
     }
 

@@ -132,13 +132,13 @@ public sealed class MvccWriteTransaction : IDisposable
     public long DeleteRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd = default)
     {
         long deleted = 0;
-        int some;
+        int count;
         do
         {
-            some = DeleteFirst(key, rangeEnd, int.MaxValue);
-            deleted += some;
+            count = DeleteFirst(key, rangeEnd, int.MaxValue);
+            deleted += count;
         }
-        while (some > 0 && !rangeEnd.IsEmpty);
+        while (count > 0 && !rangeEnd.IsEmpty);
         return deleted;
     }
 
@@ -207,7 +207,7 @@ public sealed class MvccWriteTransaction : IDisposable
     public byte[]? GetBlob(ReadOnlySpan<byte> name)
     {
         ThrowIfEnded();
-        _transaction.ThrowIfHalfDone();
+        _transaction.ThrowIfChangeFailed();
         return BlobIndex.Get(_versions, name);
     }
 
@@ -218,7 +218,7 @@ public sealed class MvccWriteTransaction : IDisposable
     public IReadOnlyList<NamedBlob> ListBlobs(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> after, int blobsMax)
     {
         ThrowIfEnded();
-        _transaction.ThrowIfHalfDone();
+        _transaction.ThrowIfChangeFailed();
         return BlobIndex.List(_versions, prefix, after, blobsMax);
     }
 
@@ -305,8 +305,8 @@ public sealed class MvccWriteTransaction : IDisposable
         marks[MetaPage.VersionMark] = format;
         marks[MetaPage.UnpackedMark] = format == StoreFormat.Packed && _transaction.RunPages > 0 ? 1 : 0;
         // The sweep marks have a different meaning in the new format, so restart the sweep.
-        marks[MvccMetaField.SweepTop] = marks[MvccMetaField.SweptRevision];
-        marks[MvccMetaField.SweepSeen] = marks[MvccMetaField.SweepSeenOrder] = 0;
+        marks[MvccMetaField.SweepTarget] = marks[MvccMetaField.SweptRevision];
+        marks[MvccMetaField.SweepCursor] = marks[MvccMetaField.SweepCursorOrder] = 0;
     }
 
     /// <summary>Makes the batch visible to new readers. The batch becomes durable with the next checkpoint.</summary>
@@ -335,7 +335,7 @@ public sealed class MvccWriteTransaction : IDisposable
     // Applies the buffered puts. It must run before any other read or change; see PutBuffer.
     private void ApplyPuts()
     {
-        _transaction.ThrowIfHalfDone();
+        _transaction.ThrowIfChangeFailed();
         _owner.Writer.ApplyPuts(_transaction);
     }
 

@@ -11,9 +11,9 @@ internal sealed class StorePages : IDisposable
     /// <summary>The pages to reclaim in one slice, which blocks the writer for well under a millisecond.</summary>
     public const int PagesReclaimedPerSlice = 4096;
 
-    private readonly Func<uint, bool> _isHeld;
+    private readonly Func<uint, bool> _isBeingWritten;
     private readonly List<uint> _released = [];
-    private readonly List<uint> _unread = [];
+    private readonly List<uint> _evictable = [];
     private TreeState _current;
     private volatile bool _closed;
 
@@ -21,8 +21,8 @@ internal sealed class StorePages : IDisposable
     {
         File = file;
         PageSizeBytes = file.PageSizeBytes;
-        Cache = new PageCache(file, Readers, cacheBytes);
-        FreeList = new FreeList(file.FirstPage, free);
+        Cache = new TreePageCache(file, Readers, cacheBytes);
+        FreeList = new PageFreeList(file.FirstPage, free);
         Space = new FileSpace(file, FreeList, reserveBytes);
         if (reserveBytes > 0)
             FreeList.TrimTail();     // the file may have been truncated, so trailing free pages may have no space
@@ -30,7 +30,7 @@ internal sealed class StorePages : IDisposable
         _current = new TreeState(meta.Transaction, meta.Trees, meta.Marks);
         WriterReader = new PageReader(Cache, Readers, Readers.Acquire());
         Spiller = new PageSpiller(file, Cache, writesAhead ? new BackgroundPageWriter(file, Cache) : null);
-        _isHeld = Spiller.Holds;
+        _isBeingWritten = Spiller.IsWriting;
     }
 
     public ReaderRegistry Readers { get; } = new();
@@ -39,9 +39,9 @@ internal sealed class StorePages : IDisposable
 
     public PageFile File { get; }
 
-    public PageCache Cache { get; }
+    public TreePageCache Cache { get; }
 
-    public FreeList FreeList { get; }
+    public PageFreeList FreeList { get; }
 
     public FileSpace Space { get; }
 
@@ -70,23 +70,23 @@ internal sealed class StorePages : IDisposable
     /// <summary>
     /// The newest snapshot that any long-running reader uses, or <see cref="ReaderSlot.Idle"/>. Writer only; updated when a transaction begins.
     /// </summary>
-    public long LongestReader { get; private set; }
+    public long LongReaderSnapshot { get; private set; }
 
     public TreeState Current => Volatile.Read(ref _current);
 
     /// <summary>Notes a leaf that was filled sequentially and is unlikely to change. Writer only.</summary>
-    public void LeaveFull(uint leaf) => Spiller.AddFull(leaf);
+    public void MarkFull(uint leaf) => Spiller.AddFull(leaf);
 
     /// <summary>Spills pages to the file if too many are dirty. Writer only, between two changes.</summary>
-    public void MakeRoom() => Spiller.MakeRoom(CheckpointingTransaction);
+    public void SpillIfNeeded() => Spiller.SpillIfNeeded(CheckpointingTransaction);
 
     /// <summary>Reclaims pages and grows the file before a transaction begins.</summary>
     public void PrepareTransaction()
     {
         ThrowIfUnusable();
         Reclaim();
-        LongestReader = Readers.NewestSnapshotUpTo(_current.Transaction - FreeList.YoungTransactions);
-        Spiller.GrowAhead(Space.PagesWanted);
+        LongReaderSnapshot = Readers.NewestSnapshotUpTo(_current.Transaction - PageFreeList.YoungTransactions);
+        Spiller.GrowInBackground(Space.GrowthTarget);
         Spiller.WriteBackRuns(CheckpointingTransaction);
     }
 
@@ -97,15 +97,15 @@ internal sealed class StorePages : IDisposable
     public bool Reclaim()
     {
         _released.Clear();
-        _unread.Clear();
+        _evictable.Clear();
         long oldest = Readers.OldestSnapshot(_current.Transaction);
-        FreeList.ReclaimYoung(_current.Transaction, DurableTransaction, Readers, _isHeld, _released);
-        bool more = FreeList.Reclaim(oldest, DurableTransaction, PagesReclaimedPerSlice, _isHeld, _released, _unread);
-        if (_unread.Count > 0)
-            Cache.Unload(_unread);
+        FreeList.ReclaimYoung(_current.Transaction, DurableTransaction, Readers, _isBeingWritten, _released);
+        bool hasMore = FreeList.Reclaim(oldest, DurableTransaction, PagesReclaimedPerSlice, _isBeingWritten, _released, _evictable);
+        if (_evictable.Count > 0)
+            Cache.Unload(_evictable);
         if (_released.Count > 0)
-            Cache.Forget(_released);
-        return more;
+            Cache.Discard(_released);
+        return hasMore;
     }
 
     public void ThrowIfUnusable()

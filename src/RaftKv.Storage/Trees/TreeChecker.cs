@@ -11,11 +11,11 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     public const int DefectsMax = 100;
 
     private readonly byte[] _buffer = GC.AllocateArray<byte>(store.PageSizeBytes, pinned: true);
-    private readonly byte[] _run = new byte[1 << 16];
+    private readonly byte[] _runBuffer = new byte[1 << 16];
     private readonly FragmentLedger _ledger = new();
     private PagePointer? _fragments;     // the root of the fragment tree, if that tree is intact
     private byte[] _value = [];
-    private long _runs;
+    private long _runCount;
 
     public List<string> Defects { get; } = [];
 
@@ -46,12 +46,12 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             Report($"tree {tree} holds {count} entries but its root says {root.Count}");
     }
 
-    public void Reach(uint page, string what)
+    public void MarkReached(uint page, string source)
     {
         if (page < store.File.FirstPage || page >= pageCount)
-            Report($"{what} leads to page {page}, outside of the file");
+            Report($"{source} leads to page {page}, outside of the file");
         else if (Reached[page])
-            Report($"page {page} is used twice, the second time by {what}");
+            Report($"page {page} is used twice, the second time by {source}");
         else
             Mark(page);
     }
@@ -73,13 +73,13 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     // Returns the number of entries below. Bounds are the separators around the page: low inclusive, high exclusive.
     private long CheckPage(int tree, PagePointer pointer, int level, byte[]? low, byte[]? high)
     {
-        int before = Defects.Count;
-        Reach(pointer.Page, $"tree {tree}");
-        if (Defects.Count > before || Load(pointer) is not byte[] bytes)
+        int defectsBefore = Defects.Count;
+        MarkReached(pointer.Page, $"tree {tree}");
+        if (Defects.Count > defectsBefore || Load(pointer) is not byte[] bytes)
             return 0;
-        fixed (byte* at = bytes)
+        fixed (byte* address = bytes)
         {
-            var page = new NodePage(at);
+            var page = new NodePage(address);
             if (level >= 0 && page.Level != level)
             {
                 Report($"page {pointer.Page} has tree level {page.Level}, but level {level} was expected");
@@ -124,17 +124,17 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
 
     private void CheckValue(uint owner, ValueReference value)
     {
-        int before = Defects.Count;
+        int defectsBefore = Defects.Count;
         if (value.IsFragments)
         {
-            _runs++;
-            _ledger.AddReference(value.Place, value.StoredLength);
+            _runCount++;
+            _ledger.AddReference(value.Location, value.StoredLength);
         }
         else
         {
             CheckRun("a value", owner, value.Run);
         }
-        if (!value.IsCompressed || Defects.Count > before || (value.IsFragments && _fragments is null))
+        if (!value.IsCompressed || Defects.Count > defectsBefore || (value.IsFragments && _fragments is null))
             return;
         try
         {
@@ -158,13 +158,13 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             CheckKeyRun(page, i);
             byte[]? from = i == 0 ? low : KeyOf(page, i);
             byte[]? to = i + 1 < page.Count ? KeyOf(page, i + 1) : high;
-            long runs = _runs;
-            long below = CheckPage(tree, page.Child(i), page.Level - 1, from, to);
-            if (below != page.ChildCount(i) && Defects.Count == 0)
-                Report($"page {page.Number} counts {page.ChildCount(i)} entries below slot {i} but there are {below}");
-            if (page.IsRunFree(i) && _runs > runs)
+            long runs = _runCount;
+            long childEntries = CheckPage(tree, page.Child(i), page.Level - 1, from, to);
+            if (childEntries != page.ChildCount(i) && Defects.Count == 0)
+                Report($"page {page.Number} counts {page.ChildCount(i)} entries below slot {i} but there are {childEntries}");
+            if (page.IsRunFree(i) && _runCount > runs)
                 Report($"page {page.Number} marks the subtree at slot {i} as having no overflow pages, but it has some");
-            count += below;
+            count += childEntries;
         }
         return count;
     }
@@ -190,22 +190,22 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
 
     private void CheckKeyRun(NodePage page, int index)
     {
-        if (page.IsLong(index))
+        if (page.IsLongKey(index))
             CheckRun("a key", page.Number, page.KeyRun(index));
     }
 
-    private void CheckRun(string what, uint owner, RunReference run)
+    private void CheckRun(string source, uint owner, RunReference run)
     {
-        _runs++;
+        _runCount++;
         uint pages = run.PageCount(store.PageSizeBytes);
         for (uint i = 0; i < pages && Defects.Count < DefectsMax; i++)
-            Reach(run.Page + i, $"{what} of page {owner}");
+            MarkReached(run.Page + i, $"{source} of page {owner}");
         uint running = uint.MaxValue;
         try
         {
-            for (long done = 0; done < run.Length; done += _run.Length)
+            for (long done = 0; done < run.Length; done += _runBuffer.Length)
             {
-                Span<byte> part = _run.AsSpan(0, (int)Math.Min(_run.Length, run.Length - done));
+                Span<byte> part = _runBuffer.AsSpan(0, (int)Math.Min(_runBuffer.Length, run.Length - done));
                 store.File.ReadUnchecked(store.File.OffsetOf(run.Page) + done, part);
                 running = PageChecksum.Append(running, part);
             }
@@ -215,8 +215,8 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             Report(exception.Message);
             return;
         }
-        if (PageChecksum.Sealed(running) != run.Checksum)
-            Report(store.File.Corrupt(run.Page, $"{what} of page {owner} fails its checksum").Message);
+        if (PageChecksum.Finish(running) != run.Checksum)
+            Report(store.File.Corrupt(run.Page, $"{source} of page {owner} fails its checksum").Message);
     }
 
     // Loads a page from the file, or from memory if it has not been written yet.
@@ -226,13 +226,13 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         reader.Pin();
         try
         {
-            if (store.Cache.Seals.NeedsWriting(pointer.Page))
-                new ReadOnlySpan<byte>(reader.Get(pointer).At, bytes.Length).CopyTo(bytes);
+            if (store.Cache.Checksums.NeedsWriting(pointer.Page))
+                new ReadOnlySpan<byte>(reader.Get(pointer).Start, bytes.Length).CopyTo(bytes);
             else
-                store.File.Read(pointer.Page, store.Cache.Seals.ChecksumOf(pointer), bytes);
-            fixed (byte* at = bytes)
+                store.File.Read(pointer.Page, store.Cache.Checksums.ChecksumOf(pointer), bytes);
+            fixed (byte* address = bytes)
             {
-                if (new NodePage(at).Validate(pointer.Page, bytes.Length) is not string defect)
+                if (new NodePage(address).Validate(pointer.Page, bytes.Length) is not string defect)
                     return bytes;
                 Report(store.File.Corrupt(pointer.Page, defect).Message);
             }

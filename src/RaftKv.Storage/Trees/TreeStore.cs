@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Trees;
 /// <summary>Copy-on-write B+trees in one file. One writer, any number of snapshot readers and a checkpoint can run concurrently.</summary>
 internal sealed class TreeStore : IDisposable
 {
-    private readonly WriterGate _writing = new();
+    private readonly WriterGate _writeLock = new();
     private readonly TransactionPages _lists = new();
     private readonly Checkpointer _checkpointer;
 
@@ -15,16 +15,16 @@ internal sealed class TreeStore : IDisposable
         Pages = pages;
         Writer = new TreeWriter(PageSizeBytes);
         Shrinker = new TreeShrinker(pages, Writer.Path);
-        _checkpointer = new Checkpointer(pages, _writing, Shrinker, meta, freeListPages);
+        _checkpointer = new Checkpointer(pages, _writeLock, Shrinker, meta, freeListPages);
     }
 
     public StorePages Pages { get; }
 
     public PageFile File => Pages.File;
 
-    public PageCache Cache => Pages.Cache;
+    public TreePageCache Cache => Pages.Cache;
 
-    public FreeList FreeList => Pages.FreeList;
+    public PageFreeList FreeList => Pages.FreeList;
 
     public FileSpace Space => Pages.Space;
 
@@ -74,8 +74,8 @@ internal sealed class TreeStore : IDisposable
     /// <summary>Begins a read of the current root. <see cref="EndRead"/> ends it.</summary>
     public PageReader BeginRead(out TreeState state)
     {
-        ReaderSlot slot = Announce(out state);
-        return UnlessClosed(new PageReader(Cache, Pages.Readers, slot));
+        ReaderSlot slot = RegisterReader(out state);
+        return EnsureOpen(new PageReader(Cache, Pages.Readers, slot));
     }
 
     /// <summary>
@@ -83,13 +83,13 @@ internal sealed class TreeStore : IDisposable
     /// </summary>
     public PageReader BeginLookup(out TreeState state)
     {
-        ReaderSlot slot = Announce(out state);
-        PageReader reader = slot.Looking ??= new PageReader(Cache, Pages.Readers, slot);
+        ReaderSlot slot = RegisterReader(out state);
+        PageReader reader = slot.LookupReader ??= new PageReader(Cache, Pages.Readers, slot);
         reader.Begin();
-        return UnlessClosed(reader);
+        return EnsureOpen(reader);
     }
 
-    private ReaderSlot Announce(out TreeState state)
+    private ReaderSlot RegisterReader(out TreeState state)
     {
         ObjectDisposedException.ThrowIf(Pages.IsClosed, this);
         ReaderSlot slot = Pages.Readers.Acquire();
@@ -102,7 +102,7 @@ internal sealed class TreeStore : IDisposable
         return slot;
     }
 
-    private PageReader UnlessClosed(PageReader reader)
+    private PageReader EnsureOpen(PageReader reader)
     {
         if (!Pages.IsClosed)
             return reader;
@@ -158,7 +158,7 @@ internal sealed class TreeStore : IDisposable
     /// <summary>Begins the one write transaction, waiting for the one before to end.</summary>
     public TreeTransaction BeginWrite()
     {
-        _writing.Enter();
+        _writeLock.Enter();
         try
         {
             Pages.PrepareTransaction();
@@ -167,7 +167,7 @@ internal sealed class TreeStore : IDisposable
         }
         catch
         {
-            _writing.Leave();
+            _writeLock.Leave();
             throw;
         }
     }
@@ -175,7 +175,7 @@ internal sealed class TreeStore : IDisposable
     /// <inheritdoc cref="FileSpace.KeepHeadroom"/>
     public bool KeepHeadroom()
     {
-        _writing.Enter();
+        _writeLock.Enter();
         try
         {
             Pages.ThrowIfUnusable();
@@ -183,7 +183,7 @@ internal sealed class TreeStore : IDisposable
         }
         finally
         {
-            _writing.Leave();
+            _writeLock.Leave();
         }
     }
 
@@ -192,43 +192,43 @@ internal sealed class TreeStore : IDisposable
     /// <exception cref="StorageException">The fragments of freed values could not be removed. Nothing was committed; roll it back.</exception>
     public void Commit(TreeTransaction transaction)
     {
-        transaction.ThrowIfHalfDone();
+        transaction.ThrowIfChangeFailed();
         Writer.Values.RemoveFreed(transaction);
         if (Pages.CheckpointingTransaction != 0)
         {
             Pages.WriterReader.Pin();
-            Cache.Seals.Seal(transaction.Unsealed);
+            Cache.Checksums.Seal(transaction.Unsealed);
         }
         Pages.Publish(new TreeState(transaction.Number, transaction.Trees, transaction.Marks));
         FreeList.AddFreed(transaction.Number, transaction.FreedVolatile, inCheckpoint: false);
-        FreeList.AddYoung(transaction.Number, transaction.FreedYoung, transaction.YoungMade, inCheckpoint: false);
-        FreeList.AddYoung(transaction.Number, transaction.FreedYoungDurable, transaction.YoungMade, inCheckpoint: true);
+        FreeList.AddYoung(transaction.Number, transaction.FreedYoung, transaction.YoungCreatedIn, inCheckpoint: false);
+        FreeList.AddYoung(transaction.Number, transaction.FreedYoungDurable, transaction.YoungCreatedIn, inCheckpoint: true);
         FreeList.AddFreed(transaction.Number, transaction.FreedDurable, inCheckpoint: true);
-        _checkpointer.NoteCommit(transaction);
-        Shrinker.NoteCommit(transaction);
+        _checkpointer.OnCommit(transaction);
+        Shrinker.OnCommit(transaction);
         Pages.WriterReader.Unpin();
-        _writing.Leave();
+        _writeLock.Leave();
     }
 
     /// <summary>Discards the transaction's changes.</summary>
     public void Rollback(TreeTransaction transaction)
     {
         Pages.WriterReader.Unpin();
-        Pages.Spiller.Settle();
-        Cache.Forget(transaction.Made);
-        foreach (uint page in transaction.Made)
-            FreeList.PutBack(page);
-        _writing.Leave();
+        Pages.Spiller.WaitForWrites();
+        Cache.Discard(transaction.Created);
+        foreach (uint page in transaction.Created)
+            FreeList.Return(page);
+        _writeLock.Leave();
     }
 
     /// <inheritdoc cref="Checkpointer.Checkpoint"/>
     public void Checkpoint() => _checkpointer.Checkpoint();
 
-    /// <inheritdoc cref="Checkpointer.Pace"/>
-    public void Pace(long bytesMax) => _checkpointer.Pace(bytesMax);
+    /// <inheritdoc cref="Checkpointer.Throttle"/>
+    public void Throttle(long bytesMax) => _checkpointer.Throttle(bytesMax);
 
     /// <inheritdoc cref="WriterGate.YieldToWaiter"/>
-    public void YieldToWaiter() => _writing.YieldToWaiter();
+    public void YieldToWaiter() => _writeLock.YieldToWaiter();
 
     /// <summary>Closes the store without a checkpoint. The memory is freed when the last reader ends.</summary>
     public void Dispose()

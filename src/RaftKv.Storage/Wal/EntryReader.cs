@@ -3,10 +3,10 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Storage.Wal;
 
 /// <summary>Reads entries from their segments and verifies their checksums. Nearby entries are combined into one read.</summary>
-internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, List<WalEntry> into)
+internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, List<WalEntry> destination)
 {
     // The maximum size of a combined read. Larger arrays go to the large object heap, which only a full GC frees.
-    private const int PieceBytesMax = 80 << 10;
+    private const int BatchBytesMax = 80 << 10;
     private const int GapBytesMax = 4 << 10;
 
     private long _bytes;
@@ -22,18 +22,18 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
         {
             if (locations[0].Length == EntryLocation.Hole)
                 throw Damaged(locations[0], $"entry {first} of group {group} was lost in a damaged region before this offset");
-            int together = CountTogether(locations);
-            if (!TryReadTogether(first, locations[..together], out bool goesOn))
+            int batchCount = CountAdjacent(locations);
+            if (!TryReadBatch(first, locations[..batchCount], out bool shouldContinue))
             {
                 // The unreadable sector may be between two entries, so retry with a single entry.
-                together = 1;
-                if (!TryReadTogether(first, locations[..together], out goesOn))
+                batchCount = 1;
+                if (!TryReadBatch(first, locations[..batchCount], out shouldContinue))
                     throw Damaged(locations[0], $"the device cannot read entry {first} of group {group}");
             }
-            if (!goesOn)
+            if (!shouldContinue)
                 break;
-            first += together;
-            locations = locations[together..];
+            first += batchCount;
+            locations = locations[batchCount..];
         }
 
         return _count;
@@ -42,14 +42,14 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
     /// <summary>Returns the header of a record, which must be the given entry and intact.</summary>
     public static RecordHeader Verify(EntryLocation location, ReadOnlySpan<byte> record, long group, long index)
     {
-        bool isSound = RecordHeader.TryRead(record, location.Segment.Header.Seed, location.Offset, out RecordHeader header)
+        bool isIntact = RecordHeader.TryRead(record, location.Segment.Header.Seed, location.Offset, out RecordHeader header)
             && header.Type is RecordType.Entry or RecordType.Repair
             && header.Group == group && header.Index == index && header.Length == location.Length
             && Crc32C.Compute(record[RecordHeader.Bytes..]) == header.PayloadChecksum;
-        return isSound ? header : throw Damaged(location, $"entry {index} of group {group} is damaged");
+        return isIntact ? header : throw Damaged(location, $"entry {index} of group {group} is damaged");
     }
 
-    private static int CountTogether(ReadOnlySpan<EntryLocation> locations)
+    private static int CountAdjacent(ReadOnlySpan<EntryLocation> locations)
     {
         EntryLocation start = locations[0];
         long end = start.Offset + RecordHeader.SizeOf(start.Length);
@@ -58,9 +58,9 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
         {
             EntryLocation next = locations[count];
             long nextEnd = next.Offset + RecordHeader.SizeOf(next.Length);
-            bool isSound = next.Length != EntryLocation.Hole && next.Segment == start.Segment;
+            bool isIntact = next.Length != EntryLocation.Hole && next.Segment == start.Segment;
             bool isClose = next.Offset >= end && next.Offset - end <= GapBytesMax;
-            if (!isSound || !isClose || nextEnd - start.Offset > PieceBytesMax)
+            if (!isIntact || !isClose || nextEnd - start.Offset > BatchBytesMax)
                 break;
             end = nextEnd;
             count++;
@@ -70,37 +70,37 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
     }
 
     // Returns false on a read error.
-    private bool TryReadTogether(long first, ReadOnlySpan<EntryLocation> locations, out bool goesOn)
+    private bool TryReadBatch(long first, ReadOnlySpan<EntryLocation> locations, out bool shouldContinue)
     {
         try
         {
-            goesOn = ReadTogether(first, locations);
+            shouldContinue = ReadBatch(first, locations);
             return true;
         }
         catch (StorageIoException)
         {
-            goesOn = false;
+            shouldContinue = false;
             return false;
         }
     }
 
-    private bool ReadTogether(long first, ReadOnlySpan<EntryLocation> locations)
+    private bool ReadBatch(long first, ReadOnlySpan<EntryLocation> locations)
     {
         Segment segment = locations[0].Segment;
         long start = locations[0].Offset;
         EntryLocation last = locations[^1];
-        byte[] piece = GC.AllocateUninitializedArray<byte>((int)(last.Offset + RecordHeader.SizeOf(last.Length) - start));
-        segment.File.ReadExactly(start, piece);
+        byte[] buffer = GC.AllocateUninitializedArray<byte>((int)(last.Offset + RecordHeader.SizeOf(last.Length) - start));
+        segment.File.ReadExactly(start, buffer);
         for (int i = 0; i < locations.Length; i++)
         {
             EntryLocation location = locations[i];
             int begin = (int)(location.Offset - start);
-            ReadOnlyMemory<byte> record = piece.AsMemory(begin, RecordHeader.SizeOf(location.Length));
+            ReadOnlyMemory<byte> record = buffer.AsMemory(begin, RecordHeader.SizeOf(location.Length));
             WalEntry entry = Decode(location, record, first + i);
             _bytes += entry.Payload.Length;
             if (_bytes > maxBytes && _count > 0)
                 return false;
-            into.Add(entry);
+            destination.Add(entry);
             _count++;
         }
 
@@ -124,6 +124,6 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
             : throw Damaged(location, $"entry {header.Index} of group {group} is intact but does not decompress");
     }
 
-    private static StorageCorruptException Damaged(EntryLocation location, string what) =>
-        new(location.Segment.Name, location.Offset, what);
+    private static StorageCorruptException Damaged(EntryLocation location, string reason) =>
+        new(location.Segment.Name, location.Offset, reason);
 }

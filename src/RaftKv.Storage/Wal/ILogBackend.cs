@@ -29,7 +29,7 @@ internal interface ILogBackend : IDisposable
 
     void Release(long group, long throughIndex);
 
-    void LookForRoom();
+    void RetryReserveSpace();
 
     IReadOnlyList<string> CopyDamaged();
 

@@ -37,7 +37,7 @@ internal sealed class SegmentLog : ILogBackend
         }
     }
 
-    public bool HasRoom => _writer.Next.HasRoom;
+    public bool HasRoom => _writer.Preallocator.HasRoom;
 
     public bool IsLowOnSpace => _files.IsLowOnSpace;
 
@@ -83,31 +83,31 @@ internal sealed class SegmentLog : ILogBackend
     public long FirstIndex(long group)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(group, out GroupLog? log) ? log.First : 1;
+            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.First : 1;
     }
 
     public long LastIndex(long group)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(group, out GroupLog? log) ? log.Last : 0;
+            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.Last : 0;
     }
 
     public long Tag(long group, long index)
     {
         lock (_state.Gate)
-            return Require(group, index, index).TagAt(index);
+            return RequireRange(group, index, index).TagAt(index);
     }
 
     public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long group)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(group, out GroupLog? log) ? log.CopyRuns() : [];
+            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.CopyRuns() : [];
     }
 
     public ReadOnlyMemory<byte> State(long group)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(group, out GroupLog? log) ? log.State : ReadOnlyMemory<byte>.Empty;
+            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.State : ReadOnlyMemory<byte>.Empty;
     }
 
     public int Read(long group, long first, long last, long maxBytes, List<WalEntry> into)
@@ -115,7 +115,7 @@ internal sealed class SegmentLog : ILogBackend
         List<EntryLocation> locations = [];
         lock (_state.Gate)
         {
-            GroupLog log = Require(group, first, last);
+            WalGroupIndex log = RequireRange(group, first, last);
             long bytes = 0;
             for (long index = first; index <= last; index++)
             {
@@ -161,14 +161,14 @@ internal sealed class SegmentLog : ILogBackend
         ObjectDisposedException.ThrowIf(_disposed, this);
         _writer.Relocate(groups);
         // A separate write frees the originals. Damage to the log's last write looks like a crash, and would silently lose the only copies.
-        Submit(Mark());
+        Submit(CreateMarkBatch());
     }
 
-    public void LookForRoom()
+    public void RetryReserveSpace()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        _writer.Next.LookAgain();
-        Submit(Mark());
+        _writer.Preallocator.RequestRetry();
+        Submit(CreateMarkBatch());
     }
 
     public IReadOnlyList<string> CopyDamaged() =>
@@ -180,18 +180,18 @@ internal sealed class SegmentLog : ILogBackend
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         _writer.RequestNewFile();
-        Submit(Mark());
+        Submit(CreateMarkBatch());
     }
 
     public bool TryFinishErasure()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         // A release becomes durable with the next write, which also drops the segments that it has freed.
-        Submit(Mark());
+        Submit(CreateMarkBatch());
         long first = _files.FirstReusable;
         lock (_state.Gate)
         {
-            if (_state.FirstKept < first)
+            if (_state.FirstRetainedSegment < first)
                 return false;
         }
         _files.DeleteOutside(first, long.MaxValue);
@@ -206,7 +206,7 @@ internal sealed class SegmentLog : ILogBackend
         _disposed = true;
         try
         {
-            Submit(Mark());
+            Submit(CreateMarkBatch());
         }
         catch (StorageException)
         {
@@ -219,14 +219,14 @@ internal sealed class SegmentLog : ILogBackend
     }
 
     // Creates a batch with one empty mark record.
-    private static WalBatch Mark()
+    private static WalBatch CreateMarkBatch()
     {
         WalBatch mark = new();
         mark.Add(RecordType.Mark, 0, 0, 0, 0, []);
         return mark;
     }
 
-    private static StorageException CopyFor(StorageException error) => error switch
+    private static StorageException CloneException(StorageException error) => error switch
     {
         StorageFullException => new StorageFullException(error.Message, error),
         StorageIoException => new StorageIoException(error.Message, error),
@@ -235,17 +235,17 @@ internal sealed class SegmentLog : ILogBackend
 
     private void Submit(WalBatch batch)
     {
-        AppendRequest request = AppendRequest.OfThisThread(batch);
+        WalAppendRequest request = WalAppendRequest.ForCurrentThread(batch);
         _queue.Submit(request);
-        if (request.Refusal is { } refusal)
+        if (request.ValidationError is { } refusal)
             throw refusal;
         if (request.Error is { } error)
-            throw CopyFor(error);
+            throw CloneException(error);
     }
 
-    private GroupLog Require(long group, long first, long last)
+    private WalGroupIndex RequireRange(long group, long first, long last)
     {
-        if (_state.Groups.TryGetValue(group, out GroupLog? log) && first >= log.First && last <= log.Last && first <= last)
+        if (_state.Groups.TryGetValue(group, out WalGroupIndex? log) && first >= log.First && last <= log.Last && first <= last)
             return log;
         throw new ArgumentOutOfRangeException(
             nameof(first), $"Group {group} has entries {log?.First ?? 1} to {log?.Last ?? 0}, but entries {first} to {last} were requested.");

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Wal;
 /// <remarks>It is not thread-safe, and must not be changed during <see cref="WriteAheadLog.Append"/>. Reuse a batch to avoid allocations.</remarks>
 public sealed class WalBatch
 {
-    private const int KeptBytesMax = 4 << 20;
+    private const int RetainedBufferBytesMax = 4 << 20;
 
     private byte[] _buffer = new byte[1024];
     private byte[] _scratch = [];
@@ -64,7 +64,7 @@ public sealed class WalBatch
         IsDurable = false;
         EncodedBytes = 0;
         _payloadBytesMax = 0;
-        if (_buffer.Length > KeptBytesMax)
+        if (_buffer.Length > RetainedBufferBytesMax)
             _buffer = new byte[1024];
     }
 
@@ -78,34 +78,34 @@ public sealed class WalBatch
     {
         if (_payloadBytesMax < thresholdBytes)
             return;
-        int from = 0;
-        int to = 0;
-        while (from < EncodedBytes)
+        int readOffset = 0;
+        int writeOffset = 0;
+        while (readOffset < EncodedBytes)
         {
-            RecordHeader header = RecordHeader.Read(_buffer.AsSpan(from));
+            RecordHeader header = RecordHeader.Read(_buffer.AsSpan(readOffset));
             bool isCandidate = header.Type is RecordType.Entry or RecordType.Repair && (header.Flags & RecordFlags.Compressed) == 0
                 && header.Length >= thresholdBytes;
             int size = header.Size;
-            isCandidate = isCandidate && !LooksRandom(_buffer.AsSpan(from + RecordHeader.Bytes, header.Length));
+            isCandidate = isCandidate && !LooksRandom(_buffer.AsSpan(readOffset + RecordHeader.Bytes, header.Length));
             int compressed = isCandidate
-                ? codec.Compress(_buffer.AsSpan(from + RecordHeader.Bytes, header.Length), Scratch(header.Length))
+                ? codec.Compress(_buffer.AsSpan(readOffset + RecordHeader.Bytes, header.Length), Scratch(header.Length))
                 : 0;
             if (compressed > 0)
-                header = Replace(to, header, _scratch.AsSpan(0, compressed));
-            else if (to < from)
-                _buffer.AsSpan(from, size).CopyTo(_buffer.AsSpan(to));
-            from += size;
-            to += header.Size;
+                header = Replace(writeOffset, header, _scratch.AsSpan(0, compressed));
+            else if (writeOffset < readOffset)
+                _buffer.AsSpan(readOffset, size).CopyTo(_buffer.AsSpan(writeOffset));
+            readOffset += size;
+            writeOffset += header.Size;
         }
 
-        EncodedBytes = to;
+        EncodedBytes = writeOffset;
         _payloadBytesMax = 0;
         _buffer.AsSpan(EncodedBytes, RecordHeader.Bytes).Clear();
     }
 
     /// <summary>Adds a group's current bounds and state, for the start of a segment.</summary>
-    internal void AddGroup(GroupLog group) =>
-        Add(RecordType.GroupStart, group.Group, group.First - 1, group.Last, 0, group.State, group.Entries, group.States);
+    internal void AddGroup(WalGroupIndex group) =>
+        Add(RecordType.GroupStart, group.Group, group.First - 1, group.Last, 0, group.State, group.EntryCounter, group.StateCounter);
 
     internal void Add(
         RecordType type, long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload, uint entries = 0, uint states = 0)
@@ -166,10 +166,10 @@ public sealed class WalBatch
 
     private Span<byte> Scratch(int length)
     {
-        int useful = length - (length / 8);
-        if (_scratch.Length < useful)
-            _scratch = new byte[useful];
-        return _scratch.AsSpan(0, useful);
+        int compressedBytesMax = length - (length / 8);
+        if (_scratch.Length < compressedBytesMax)
+            _scratch = new byte[compressedBytesMax];
+        return _scratch.AsSpan(0, compressedBytesMax);
     }
 
     private RecordHeader Replace(int offset, RecordHeader header, ReadOnlySpan<byte> compressed)

@@ -13,7 +13,7 @@ public static class WalInspector
     public static WalVerification Verify(IStorageDirectory directory, Action<WalProgress>? progress = null)
     {
         ArgumentNullException.ThrowIfNull(directory);
-        using LogExaminer examiner = new(directory, readsBeside: false);
+        using LogExaminer examiner = new(directory, readsAhead: false);
         if (examiner.IsNew)
             return new WalVerification([], [], null, []);
         examiner.Read(progress);
@@ -42,7 +42,7 @@ public static class WalInspector
             throw new ArgumentException($"'{file}' is not the name of a segment.", nameof(file));
         SegmentCandidate candidate = SegmentCandidate.Open(directory, file, sequence);
         using IStorageFile opened = candidate.File;
-        if (candidate.Flaw is { } flaw)
+        if (candidate.Damage is { } flaw)
             throw new StorageCorruptException(flaw.File, flaw.Offset, flaw.What);
         return [.. candidate.ReadRecords().Records.Select(Describe)];
     }

@@ -172,7 +172,7 @@ public sealed class WriteAheadLog : IDisposable
     /// segment. <see cref="HasRoom"/> shows the result shortly afterward.
     /// </summary>
     /// <exception cref="StorageException">The log cannot be written; see <see cref="Append"/>.</exception>
-    public void LookForRoom() => _backend.LookForRoom();
+    public void LookForRoom() => _backend.RetryReserveSpace();
 
     /// <summary>
     /// Saves a copy of each damaged segment for later analysis, with the suffix <c>.damaged</c>. Existing copies are kept. It is not thread-safe.

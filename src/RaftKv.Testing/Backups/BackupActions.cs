@@ -13,19 +13,19 @@ internal static class BackupActions
 
     public const string CacheMark = "c";
 
-    private static readonly string[] Words = ["user", "record", "cache", "cache", "grant", "command", "command", "snapshot"];
+    private static readonly string[] ActionNames = ["user", "record", "cache", "cache", "grant", "command", "command", "snapshot"];
 
-    public static string Draw(SplittableRandom random) => Words[random.Next(Words.Length)];
+    public static string PickRandom(SplittableRandom random) => ActionNames[random.Next(ActionNames.Length)];
 
-    public static async Task RunAsync(string word, KeyValueStore store, Func<ReplicatedObject<CommandCounter>> tally, SplittableRandom random)
+    public static async Task RunAsync(string action, KeyValueStore store, Func<ReplicatedObject<CommandCounter>> getCounter, SplittableRandom random)
     {
         string number = FormattableString.Invariant($"{random.Next(1000)}");
-        switch (word)
+        switch (action)
         {
             case "user" or "record":
                 RecordChange change = new()
                 {
-                    Name = word == "user" ? "etcd/auth" : $"record/{number[^1]}",
+                    Name = action == "user" ? "etcd/auth" : $"record/{number[^1]}",
                     Value = Encoding.ASCII.GetBytes(number),
                     IsDeletion = random.Chance(0.2),
                 };
@@ -44,13 +44,13 @@ internal static class BackupActions
                     await store.Leases.RevokeAsync(lease).InPlace();
                 break;
             case "command":
-                await tally().ExecuteAsync(CommandCounter.Increment).InPlace();
+                await getCounter().ExecuteAsync(CommandCounter.Increment).InPlace();
                 break;
             case "snapshot":
-                await tally().SnapshotAsync().InPlace();
+                await getCounter().SnapshotAsync().InPlace();
                 break;
             default:
-                throw new FormatException($"'{word}' is not a valid backup scenario action.");
+                throw new FormatException($"'{action}' is not a valid backup scenario action.");
         }
     }
 }

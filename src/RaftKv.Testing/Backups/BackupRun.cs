@@ -13,11 +13,11 @@ namespace RaftKv.Testing.Backups;
 /// <remarks>
 /// Its steps are clients' actions that begin with <c>backup</c>:
 /// <code>
-/// on seeks|streams [keys] members save backups, to a target whose streams can seek or not; see SimulatedKeys
-/// target fault millis     see SimulatedTarget.Fault
+/// on seeks|streams [keys] members save backups, to a target whose streams can seek or not; see SimulatedBackupKeys
+/// target fault millis     see SimulatedBackupTarget.Fault
 /// archive                 the target archives all full backups
 /// clock hours millis      the member's wall clock is wrong
-/// check [samples], drill  see RestoreCheck and RecoveryStory.Drill
+/// check [samples], drill  see RestoreCheck and DisasterRecoveryScenario.Drill
 /// user, cache, ...        see BackupActions
 /// </code>
 /// </remarks>
@@ -28,18 +28,18 @@ internal sealed class BackupRun
 
     private readonly Workload _workload;
     private readonly SplittableRandom _random;
-    private readonly SortedDictionary<NodeId, ReplicatedObject<CommandCounter>> _tallies = [];
-    private int _faults;
-    private bool _areObjectsSound = true;
+    private readonly SortedDictionary<NodeId, ReplicatedObject<CommandCounter>> _counters = [];
+    private int _activeFaults;
+    private bool _areObjectsIntact = true;
 
     public BackupRun(Workload workload, bool canSeek, string? keys, int sessionsMax)
     {
         (_workload, _random) = (workload, workload.Cluster.Random.Fork("restores"));
         DateTimeOffset start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
-        SimulatedTarget target = new(workload.Cluster.Random.Fork("target")) { CanSeek = canSeek, Keys = new(keys) };
+        SimulatedBackupTarget target = new(workload.Cluster.Random.Fork("target")) { CanSeek = canSeek, Keys = new(keys) };
         Site = new BackupSite(workload.Cluster, target, new StateLedger(null, sessionsMax), start)
         {
-            IsTrusted = node => workload.Trust(node).IsGiven,
+            IsTrusted = node => workload.TrackTrust(node).IsTrusted,
         };
     }
 
@@ -49,45 +49,45 @@ internal sealed class BackupRun
     public static Scenario Extend(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("backups");
-        if (!random.Chance(scenario.Build == Builds.Last ? 0.7 : 0.1))
+        if (!random.Chance(scenario.Build == SimulatedBuilds.Last ? 0.7 : 0.1))
             return scenario;
         SplittableRandom encryption = new SplittableRandom(scenario.Seed).Fork("encryption");
-        string keys = encryption.Chance(0.6) ? $" {SimulatedKeys.Modes[encryption.Next(SimulatedKeys.Modes.Count)]}" : "";
+        string keys = encryption.Chance(0.6) ? $" {SimulatedBackupKeys.Modes[encryption.Next(SimulatedBackupKeys.Modes.Count)]}" : "";
         List<ScenarioStep> steps = [new(0, $"do b0 1 backup on {(random.Chance(0.5) ? "seeks" : "streams")}{keys}"), .. scenario.Steps];
-        void Add(double perSecond, Func<FormattableString> draw)
+        void Add(double perSecond, Func<FormattableString> nextAction)
         {
-            for (int left = (int)(random.NextDouble() + (perSecond * scenario.RunMicros / 1e6)); left > 0; left--)
+            for (int remaining = (int)(random.NextDouble() + (perSecond * scenario.RunMicros / 1e6)); remaining > 0; remaining--)
             {
                 string client = FormattableString.Invariant($"b{steps.Count} {1 + random.Next(scenario.Members)}");
-                steps.Add(new(1 + random.Next(scenario.RunMicros - 1), $"do {client} {FormattableString.Invariant(draw())}"));
+                steps.Add(new(1 + random.Next(scenario.RunMicros - 1), $"do {client} {FormattableString.Invariant(nextAction())}"));
             }
         }
-        double Sometimes(double perSecond) => random.Chance(0.5) ? perSecond * random.NextDouble() : 0;
+        double RandomRate(double perSecond) => random.Chance(0.5) ? perSecond * random.NextDouble() : 0;
 
-        Add(2 + (8 * random.NextDouble()), () => $"backup {BackupActions.Draw(random)}");
-        Add(Sometimes(1), () => $"backup target {TargetFaults[random.Next(TargetFaults.Length)]} {100 + random.Next(1500)}");
-        Add(Sometimes(1), () => $"backup clock {ClockErrorHours[random.Next(ClockErrorHours.Length)]} {100 + random.Next(1000)}");
-        Add(Sometimes(2), () => $"compact {0}");
-        Add(Sometimes(0.1), () => $"backup {"drill"}");
+        Add(2 + (8 * random.NextDouble()), () => $"backup {BackupActions.PickRandom(random)}");
+        Add(RandomRate(1), () => $"backup target {TargetFaults[random.Next(TargetFaults.Length)]} {100 + random.Next(1500)}");
+        Add(RandomRate(1), () => $"backup clock {ClockErrorHours[random.Next(ClockErrorHours.Length)]} {100 + random.Next(1000)}");
+        Add(RandomRate(2), () => $"compact {0}");
+        Add(RandomRate(0.1), () => $"backup {"drill"}");
         Add(0.1, () => $"backup {"check"}");
-        Add(Sometimes(0.05), () => $"backup {"archive"}");
+        Add(RandomRate(0.05), () => $"backup {"archive"}");
         return scenario.With([.. steps.OrderBy(static step => step.AtMicros)]);
     }
 
-    public void Act(string[] words, SimulatedNode node, KeyValueStore store, SplittableRandom random)
+    public void RunAction(string[] words, SimulatedNode node, KeyValueStore store, SplittableRandom random)
     {
         switch (words)
         {
             case ["target", var fault, var millis]:
                 Site.Target.Fault = fault;
-                End(millis, () => Site.Target.Fault = null);
+                ScheduleFaultEnd(millis, () => Site.Target.Fault = null);
                 break;
             case ["clock", var hours, var millis]:
                 Site.ClockErrors[node.Id] = TimeSpan.FromHours(int.Parse(hours, CultureInfo.InvariantCulture));
-                End(millis, () => Site.ClockErrors.Remove(node.Id));
+                ScheduleFaultEnd(millis, () => Site.ClockErrors.Remove(node.Id));
                 break;
             case ["archive"]:
-                foreach (SavedFile full in Site.Target.Files.Values.Where(static file => file.Name is { IsFull: true }))
+                foreach (SimulatedBackupFile full in Site.Target.Files.Values.Where(static file => file.Name is { IsFull: true }))
                     Site.Target.Archive(full);
                 break;
             case ["check"]:
@@ -97,36 +97,36 @@ internal sealed class BackupRun
                 new RestoreCheck(Site, random).CheckAll(int.Parse(samples, CultureInfo.InvariantCulture));
                 break;
             case ["drill"]:
-                RecoveryStory.Drill(Site, random);
+                DisasterRecoveryScenario.Drill(Site, random);
                 break;
             default:
                 // The write's result is irrelevant, because the ledger records what was committed.
-                _workload.Guard(WriteAsync(words[0], node, store, random));
+                _workload.FailRunOnError(WriteAsync(words[0], node, store, random));
                 break;
         }
     }
 
     /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted.</summary>
-    public void Look() => _areObjectsSound &= Site.Cluster.Nodes.All(Site.IsTrusted);
+    public void UpdateTrust() => _areObjectsIntact &= Site.Cluster.Nodes.All(Site.IsTrusted);
 
     public void Close(NodeId member)
     {
-        if (_tallies.Remove(member, out ReplicatedObject<CommandCounter>? tally))
-            tally.Dispose();
+        if (_counters.Remove(member, out ReplicatedObject<CommandCounter>? counter))
+            counter.Dispose();
     }
 
     /// <summary>Whether everything is saved. That must happen some time after the last fault, if the cluster's format supports backups.</summary>
-    public bool IsSettled()
+    public bool IsFullySaved()
     {
-        if (Site.Target.IsDistorted || Site.Cluster.Leader is not { IsWorking: true } leader || leader.Driver!.Status.Configuration.Identity == 0)
-            return _faults == 0;
+        if (Site.Target.HasCorruptState || Site.Cluster.Leader is not { IsWorking: true } leader || leader.Driver!.Status.Configuration.Identity == 0)
+            return _activeFaults == 0;
         try
         {
             using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
             BackupState state = BackupState.Read(view);
             Site.Target.Keys.RequireOneKey(state, Site.Target);
-            return _faults == 0 && state is { Full: { } full, Failure: null, HasMixedKeys: false } && state.GoodRevision == view.Revision
-                && state.Erased >= Machine.ErasureRecord.Read(view).Revision && Site.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
+            return _activeFaults == 0 && state is { Full: { } full, Failure: null, HasMixedKeys: false } && state.GoodRevision == view.Revision
+                && state.ErasedRevision >= Machine.ErasureRecord.Read(view).Revision && Site.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
         }
         catch (StorageException)
         {
@@ -136,35 +136,35 @@ internal sealed class BackupRun
     }
 
     /// <summary>Throws if the Restore property is violated.</summary>
-    public void Judge()
+    public void Verify()
     {
-        if (!_workload.WasDistorted && Site.Ledger.ErasedUnsaved is { } revision)
+        if (!_workload.HasEverDiverged && Site.Ledger.ErasedUnsaved is { } revision)
             throw new SimulationException($"Restore: an erasure has compacted revision {revision} before it was saved.");
         new RestoreCheck(Site, _random).CheckAll(samples: 4);
-        using RecoveryStory story = new(Site, _random, _areObjectsSound);
-        story.Run();
+        using DisasterRecoveryScenario scenario = new(Site, _random, _areObjectsIntact);
+        scenario.Run();
     }
 
-    private void End(string millis, Action end)
+    private void ScheduleFaultEnd(string millis, Action end)
     {
-        _faults++;
+        _activeFaults++;
         Site.Cluster.Events.After(1000 * long.Parse(millis, CultureInfo.InvariantCulture), () =>
         {
-            _faults--;
+            _activeFaults--;
             end();
         });
     }
 
-    private async Task WriteAsync(string word, SimulatedNode node, KeyValueStore store, SplittableRandom random)
+    private async Task WriteAsync(string action, SimulatedNode node, KeyValueStore store, SplittableRandom random)
     {
-        StateTrust trust = _workload.Trust(node);
+        StateTrust trust = _workload.TrackTrust(node);
         ReplicatedObject<CommandCounter> Open() =>
-            _tallies.TryGetValue(node.Id, out ReplicatedObject<CommandCounter>? open) ? open : _tallies[node.Id] = CommandCounter.Open(store);
+            _counters.TryGetValue(node.Id, out ReplicatedObject<CommandCounter>? open) ? open : _counters[node.Id] = CommandCounter.Open(store);
         try
         {
-            await BackupActions.RunAsync(word, store, Open, random).InPlace();
+            await BackupActions.RunAsync(action, store, Open, random).InPlace();
         }
-        catch (Exception refused) when (refused is RaftKvException or ObjectDisposedException || (!trust.IsGiven && refused is not FormatException))
+        catch (Exception error) when (error is RaftKvException or ObjectDisposedException || (!trust.IsTrusted && error is not FormatException))
         {
             // Failures are expected, because members stop and restart.
         }

@@ -16,7 +16,7 @@ internal sealed class BackupSite
     private readonly DateTimeOffset _start;
     private readonly SplittableRandom _random;
 
-    public BackupSite(SimulatedCluster cluster, SimulatedTarget target, StateLedger ledger, DateTimeOffset start)
+    public BackupSite(SimulatedCluster cluster, SimulatedBackupTarget target, StateLedger ledger, DateTimeOffset start)
     {
         (Cluster, Target, Ledger, _start, _random) = (cluster, target, ledger, start, cluster.Random.Fork("backups"));
         cluster.Checks.Committed = ledger.Add;
@@ -24,7 +24,7 @@ internal sealed class BackupSite
 
     public SimulatedCluster Cluster { get; }
 
-    public SimulatedTarget Target { get; }
+    public SimulatedBackupTarget Target { get; }
 
     public StateLedger Ledger { get; }
 
@@ -36,7 +36,7 @@ internal sealed class BackupSite
 
     public Func<SimulatedNode, bool> IsTrusted { get; init; } = static _ => true;
 
-    public bool IsClockRight(SimulatedNode node) => ClockErrors.GetValueOrDefault(node.Id) == TimeSpan.Zero;
+    public bool IsClockCorrect(SimulatedNode node) => ClockErrors.GetValueOrDefault(node.Id) == TimeSpan.Zero;
 
     /// <summary>The options for a member's current process.</summary>
     public BackupOptions Options(SimulatedNode node) => new()
@@ -51,15 +51,15 @@ internal sealed class BackupSite
     /// <summary>The clock of a member's current process.</summary>
     public TimeProvider Clock(SimulatedNode node) => new WallClock(this, node.Id, node.Requests!.Time);
 
-    private sealed class WallClock(BackupSite site, NodeId member, TimeProvider process) : TimeProvider
+    private sealed class WallClock(BackupSite site, NodeId member, TimeProvider processClock) : TimeProvider
     {
-        public override long TimestampFrequency => process.TimestampFrequency;
+        public override long TimestampFrequency => processClock.TimestampFrequency;
 
-        public override long GetTimestamp() => process.GetTimestamp();
+        public override long GetTimestamp() => processClock.GetTimestamp();
 
         public override DateTimeOffset GetUtcNow() => site.Now + site.ClockErrors.GetValueOrDefault(member);
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            process.CreateTimer(callback, state, dueTime, period);
+            processClock.CreateTimer(callback, state, dueTime, period);
     }
 }

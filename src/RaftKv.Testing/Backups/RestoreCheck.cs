@@ -13,35 +13,36 @@ namespace RaftKv.Testing.Backups;
 /// <param name="random">Chooses the samples.</param>
 internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
 {
-    private SimulatedTarget Target => site.Target;
+    private SimulatedBackupTarget Target => site.Target;
 
-    private IEnumerable<SavedFile> Changes => Target.Files.Values.Where(static file => file.Name is { IsFull: false });
+    private IEnumerable<SimulatedBackupFile> Changes => Target.Files.Values.Where(static file => file.Name is { IsFull: false });
 
     /// <summary>The newest file that the cluster has reported as saved.</summary>
-    private SavedFile? Newest => Target.Written.Where(file => IsRecorded(file) && !file.Name!.IsFull).MaxBy(static file => file.Index);
+    private SimulatedBackupFile? Newest => Target.Written.Where(file => IsRecorded(file) && !file.Name!.IsFull).MaxBy(static file => file.Index);
 
     /// <summary>The options that select this cluster's backup history, or null before its first backup.</summary>
-    public RestoreOptions? Own => Newest is { } file ? new() { Target = Target, History = BackupName.Describe(file.Name!.History) } : null;
+    public RestoreOptions? OwnHistoryOptions =>
+        Newest is { } file ? new() { Target = Target, History = BackupName.Describe(file.Name!.History) } : null;
 
     /// <summary>Checks the newest state, the restore window, and some revisions and times.</summary>
     public void CheckAll(int samples)
     {
-        if (Target.IsDistorted || Own is not { } own)
+        if (Target.HasCorruptState || OwnHistoryOptions is not { } ownOptions)
             return;
-        SavedFile? garbled = Target.Written.Find(file => file.IsGarbled && IsRecorded(file));
+        SimulatedBackupFile? garbled = Target.Written.Find(file => file.IsGarbled && IsRecorded(file));
         Require(garbled is null, $"{garbled?.Name} was reported as saved, but the target has corrupted it.");
         CheckNewest(mayBeAmbiguous: true);
-        BackupRange[] ranges = [.. Examine().Ranges.Where(range => range.History == own.History)];
-        SavedFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
+        BackupRange[] ranges = [.. Examine().Ranges.Where(range => range.History == ownOptions.History)];
+        SimulatedBackupFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
         // Require only a quarter of the window, because clocks may run twice as fast, and every failover counts as one backup interval.
-        CheckWindow(share: 0.25);
+        CheckWindow(fraction: 0.25);
         for (int sample = 0; sample < samples && ranges.Length > 0; sample++)
         {
             BackupRange range = ranges[random.Next(ranges.Length)];
-            CheckRevision(own with { Revision = range.FirstRevision + random.Next(range.LastRevision - range.FirstRevision + 1) }, files);
-            CheckTime(own with { Time = files[random.Next(files.Length)].Time.AddMilliseconds(5) }, files);
+            CheckRevision(ownOptions with { Revision = range.FirstRevision + random.Next(range.LastRevision - range.FirstRevision + 1) }, files);
+            CheckTime(ownOptions with { Time = files[random.Next(files.Length)].Time.AddMilliseconds(5) }, files);
         }
-        CheckTime(own with { Time = site.Now.AddMilliseconds(5) }, files);
+        CheckTime(ownOptions with { Time = site.Now.AddMilliseconds(5) }, files);
     }
 
     /// <summary>
@@ -49,12 +50,12 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     /// </summary>
     public void CheckNewest(bool mayBeAmbiguous)
     {
-        if (Target.IsDistorted || Newest is not { } newest)
+        if (Target.HasCorruptState || Newest is not { } newest)
             return;
         try
         {
             RestorePoint point = Find(new RestoreOptions { Target = Target });
-            SavedFile file = FileOf(point);
+            SimulatedBackupFile file = FileOf(point);
             Require(file.Ledger == site.Ledger || file == newest, $"The newest state is {file.Name}, which this cluster has not saved.");
             bool isUnfinished = !Target.Files.Values.Any(other => other.Name is { IsFull: true } full && full.History == newest.Name!.History);
             Require(
@@ -65,17 +66,18 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         catch (RaftKvException refusal)
         {
             bool listsBoth = refusal.Message.Contains("several clusters", StringComparison.Ordinal)
-                && refusal.Message.Contains(Own!.History!, StringComparison.Ordinal);
-            Require((mayBeAmbiguous && listsBoth) || IsOfFile(refusal), $"Restoring the newest state failed: {refusal.Message}");
+                && refusal.Message.Contains(OwnHistoryOptions!.History!, StringComparison.Ordinal);
+            Require((mayBeAmbiguous && listsBoth) || IsCausedByBadFile(refusal), $"Restoring the newest state failed: {refusal.Message}");
         }
     }
 
     /// <summary>Checks that retention keeps every state for at least the given share of the restore window.</summary>
-    public void CheckWindow(double share)
+    public void CheckWindow(double fraction)
     {
-        TimeSpan least = share * (BackupSite.Keep - 1) * BackupSite.FullInterval;
-        SavedFile? gone = Target.Written.Find(file => file.DeletedAt - file.Time < least && IsRecorded(file) && !HasLostItsChanges(file));
-        Require(gone is null, $"{gone?.Name} was deleted {(gone?.DeletedAt - gone?.Time)?.TotalSeconds} s after it was saved.");
+        TimeSpan minimumAge = fraction * (BackupSite.Keep - 1) * BackupSite.FullInterval;
+        SimulatedBackupFile? deleted = Target.Written.Find(
+            file => file.DeletedAt - file.Time < minimumAge && IsRecorded(file) && !HasLostItsChanges(file));
+        Require(deleted is null, $"{deleted?.Name} was deleted {(deleted?.DeletedAt - deleted?.Time)?.TotalSeconds} s after it was saved.");
     }
 
     public RestorePoint Find(RestoreOptions options) =>
@@ -88,62 +90,67 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     public void Compare(RestorePoint point, MvccStore restored)
     {
         using MvccReadTransaction view = restored.BeginRead();
-        StoreState found = StoreState.Read(view, 0);
-        site.Cluster.Exercised?.Invoke(Feature.Restore);
-        SavedFile file = FileOf(point);
-        bool isWhole = point.Revision == file.Name!.Revision;
-        StoreState[] had = [.. file.Ledger.States.Where(state => state.Revision == point.Revision && state.Index <= file.Index)];
-        string where = $"Revision {point.Revision} from {file.Name}";
-        Require(had.Length > 0, $"{where} never existed.");
-        foreach (string key in had[^1].Keys.Keys.Union(found.Keys.Keys))
+        StoreState actual = StoreState.Read(view, 0);
+        site.Cluster.FeatureExercised?.Invoke(Feature.Restore);
+        SimulatedBackupFile file = FileOf(point);
+        bool isFileEnd = point.Revision == file.Name!.Revision;
+        StoreState[] states = [.. file.Ledger.States.Where(state => state.Revision == point.Revision && state.Index <= file.Index)];
+        string context = $"Revision {point.Revision} from {file.Name}";
+        Require(states.Length > 0, $"{context} never existed.");
+        foreach (string key in states[^1].Keys.Keys.Union(actual.Keys.Keys))
         {
-            (string Value, string Facts) wanted = had[^1].Keys.GetValueOrDefault(key), got = found.Keys.GetValueOrDefault(key);
+            (string Value, string Facts) expected = states[^1].Keys.GetValueOrDefault(key), actualEntry = actual.Keys.GetValueOrDefault(key);
             // A cache entry's value may have left the history before it was saved.
-            bool mayLack = !isWhole && key.StartsWith(BackupActions.CachePrefix, StringComparison.Ordinal)
-                && (wanted.Value?.StartsWith(BackupActions.CacheMark, StringComparison.Ordinal) == true || (wanted.Value == "" && !IsExact(file)));
-            Require(wanted == got || (mayLack && got.Value is null), $"{where} has {key} = {got}, but the cluster had {wanted}.");
+            bool mayBeMissing = !isFileEnd && key.StartsWith(BackupActions.CachePrefix, StringComparison.Ordinal)
+                && (expected.Value?.StartsWith(BackupActions.CacheMark, StringComparison.Ordinal) == true
+                    || (expected.Value == "" && !HasSameWriterAsParent(file)));
+            Require(expected == actualEntry
+                || (mayBeMissing && actualEntry.Value is null), $"{context} has {key} = {actualEntry}, but the cluster had {expected}.");
         }
-        foreach ((long lease, long left) in found.Remaining.Where(one => had[^1].Leases == found.Leases || had[^1].HasKeysOf(one.Key)))
-            Require(left >= had[^1].Remaining[lease],
-                $"{where} restores lease {lease} with {left} ms remaining, but the lease had {had[^1].Remaining[lease]} ms.");
-        foreach (long lease in had[^1].Remaining.Keys.Where(lease => had[^1].HasKeysOf(lease) && found.HasKeysOf(lease)))
-            Require(found.TimesToLive[lease] == had[^1].TimesToLive[lease], $"{where} restores lease {lease} with a different time to live.");
-        if (isWhole || IsExact(file))
+        foreach ((long lease, long remaining) in actual.Remaining.Where(pair => states[^1].Leases == actual.Leases || states[^1].HasKeysOf(pair.Key)))
+        {
+            Require(remaining >= states[^1].Remaining[lease],
+                $"{context} restores lease {lease} with {remaining} ms remaining, but the lease had {states[^1].Remaining[lease]} ms.");
+        }
+        foreach (long lease in states[^1].Remaining.Keys.Where(lease => states[^1].HasKeysOf(lease) && actual.HasKeysOf(lease)))
+            Require(actual.TimesToLive[lease] == states[^1].TimesToLive[lease], $"{context} restores lease {lease} with a different time to live.");
+        if (isFileEnd || HasSameWriterAsParent(file))
         {
             Require(
-                had.Any(state => (!isWhole || state == had[^1])
-                    && (state.Leases ?? found.Leases, state.Records, state.Settings) == (found.Leases, found.Records, found.Settings)),
-                $"{where} has leases [{found.Leases}] and records [{found.Records} {found.Settings}], "
-                + $"but the cluster had [{had[^1].Leases}] and [{had[^1].Records} {had[^1].Settings}].");
+                states.Any(state => (!isFileEnd || state == states[^1])
+                    && (state.Leases ?? actual.Leases, state.Records, state.Settings) == (actual.Leases, actual.Records, actual.Settings)),
+                $"{context} has leases [{actual.Leases}] and records [{actual.Records} {actual.Settings}], "
+                + $"but the cluster had [{states[^1].Leases}] and [{states[^1].Records} {states[^1].Settings}].");
             return;
         }
         // Also accept the file's final records: a restarted leader cannot know that a record was changed and changed back between two files.
         Require(
-            had.Any(state => state.Records == found.Records) || file.Ledger.States.Last(state => state.Index <= file.Index).Records == found.Records,
-            $"{where} has records [{found.Records}], but the cluster had [{had[^1].Records}].");
+            states.Any(state => state.Records == actual.Records)
+                || file.Ledger.States.Last(state => state.Index <= file.Index).Records == actual.Records,
+            $"{context} has records [{actual.Records}], but the cluster had [{states[^1].Records}].");
     }
 
-    private static void Require(bool holds, string breach)
+    private static void Require(bool condition, string violation)
     {
-        if (!holds)
-            throw new SimulationException($"Restore: {breach}");
+        if (!condition)
+            throw new SimulationException($"Restore: {violation}");
     }
 
-    private bool IsRecorded(SavedFile file) => file.Name is { } name && site.Ledger.Recorded.Contains(name);
+    private bool IsRecorded(SimulatedBackupFile file) => file.Name is { } name && site.Ledger.Recorded.Contains(name);
 
     // A full backup cannot be restored without the changes file that has its ID. If a fault removed that file, the backup may be deleted early.
-    private bool HasLostItsChanges(SavedFile file) => file.Name is { IsFull: true } full && Target.Written.Exists(changes =>
+    private bool HasLostItsChanges(SimulatedBackupFile file) => file.Name is { IsFull: true } full && Target.Written.Exists(changes =>
         changes is { Name: { IsFull: false } name, DeletedAt: null } && name.Id == full.Id && !Target.Files.ContainsValue(changes));
 
-    private SavedFile FileOf(RestorePoint point) => Target.Files[point.File];
+    private SimulatedBackupFile FileOf(RestorePoint point) => Target.Files[point.File];
 
     // Whether one leader wrote both this file and its parent in one term, and so saw every change in between.
-    private bool IsExact(SavedFile file) =>
+    private bool HasSameWriterAsParent(SimulatedBackupFile file) =>
         Target.Written.Exists(parent => parent.Name is { IsFull: false } name && name.Id == file.Name!.Parent && parent.Writer == file.Writer);
 
     // Whether a missing or unusable file justifies the refusal. On an undamaged target, that can only be a full backup that was never reported as
     // saved.
-    private bool IsOfFile(RaftKvException refusal) => Target.IsDamaged
+    private bool IsCausedByBadFile(RaftKvException refusal) => Target.IsDamaged
         ? refusal.Message.Contains(".changes", StringComparison.Ordinal) || refusal.Message.Contains(".full", StringComparison.Ordinal)
         : refusal.Message.Contains("lacks the full backup", StringComparison.Ordinal)
             || Target.Written.Exists(file => file.Name is { IsFull: true } && !IsRecorded(file)
@@ -156,35 +163,36 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         Compare(point, store);
     }
 
-    private void CheckRevision(RestoreOptions options, SavedFile[] files)
+    private void CheckRevision(RestoreOptions options, SimulatedBackupFile[] files)
     {
         RestorePoint? point = null;
         try
         {
             point = Find(options);
             Require(point.Revision == options.Revision, $"Revision {options.Revision} was requested, but revision {point.Revision} was restored.");
-            SavedFile? last = files.LastOrDefault(file => file.Name!.Revision == options.Revision && IsRecorded(file) && !file.IsOutdated);
+            SimulatedBackupFile? last = files.LastOrDefault(file => file.Name!.Revision == options.Revision && IsRecorded(file) && !file.IsOutdated);
             Require(Target.IsDamaged || !(FileOf(point).Index < last?.Index), $"{point.File} is restored, although {last?.Name} was saved later.");
             Compare(point);
         }
         catch (RaftKvException refusal)
         {
-            bool isUnknown = point is not null && !IsExact(FileOf(point)) && refusal.Message.Contains("records", StringComparison.Ordinal);
-            bool isUnusable = (point is not null || Target.IsDamaged) && IsOfFile(refusal);
+            bool isUnknown = point is not null && !HasSameWriterAsParent(FileOf(point))
+                && refusal.Message.Contains("records", StringComparison.Ordinal);
+            bool isUnusable = (point is not null || Target.IsDamaged) && IsCausedByBadFile(refusal);
             Require(isUnknown || isUnusable, $"Revision {options.Revision} is listed as restorable, but restoring it failed: {refusal.Message}");
         }
     }
 
-    private void CheckTime(RestoreOptions options, SavedFile[] files)
+    private void CheckTime(RestoreOptions options, SimulatedBackupFile[] files)
     {
         // Check a restore by time only if the first and last files have correct times, because only then is a wrong clock detectable.
-        SavedFile[] chain = [.. files.Where(IsRecorded)];
-        if (Target.IsDamaged || chain.Length == 0 || !Array.TrueForAll([chain[0], chain[^1], files[0], files[^1]], file => file.IsClockRight))
+        SimulatedBackupFile[] chain = [.. files.Where(IsRecorded)];
+        if (Target.IsDamaged || chain.Length == 0 || !Array.TrueForAll([chain[0], chain[^1], files[0], files[^1]], file => file.IsClockCorrect))
             return;
-        SavedFile? last = chain.LastOrDefault(file => file.Time <= options.Time);
+        SimulatedBackupFile? last = chain.LastOrDefault(file => file.Time <= options.Time);
         try
         {
-            SavedFile file = FileOf(Find(options));
+            SimulatedBackupFile file = FileOf(Find(options));
             Require(
                 file.Time <= options.Time && !(file.Ledger == site.Ledger && file.Index < last?.Index),
                 $"Restoring to {BackupName.Describe(options.Time!.Value)} selected {file.Name}, "
@@ -192,10 +200,10 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         }
         catch (RaftKvException refusal)
         {
-            bool isOfClock = refusal.Message.Contains("clock", StringComparison.Ordinal) && files.Any(file => !file.IsClockRight)
-                && (options.Time < site.Now || files.Any(file => !file.IsClockRight && file.Name!.Time < site.Now));
+            bool isCausedByClock = refusal.Message.Contains("clock", StringComparison.Ordinal) && files.Any(file => !file.IsClockCorrect)
+                && (options.Time < site.Now || files.Any(file => !file.IsClockCorrect && file.Name!.Time < site.Now));
             Require(
-                last is null or { IsOutdated: true } || isOfClock || IsOfFile(refusal),
+                last is null or { IsOutdated: true } || isCausedByClock || IsCausedByBadFile(refusal),
                 $"Restoring to {BackupName.Describe(options.Time!.Value)} failed: {refusal.Message}");
         }
     }

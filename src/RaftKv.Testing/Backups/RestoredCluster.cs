@@ -16,27 +16,28 @@ internal sealed class RestoredCluster : IDisposable
     private readonly string _name;
     private KeyValueStateMachine? _machine;
     private KeyValueStore? _store;
-    private ReplicatedObject<CommandCounter>? _tally;
+    private ReplicatedObject<CommandCounter>? _counter;
 
     /// <param name="name">The cluster ID.</param>
     /// <param name="files">The initial files of the member's directory.</param>
     /// <param name="ledger">The cluster's history so far.</param>
-    /// <param name="earlier">The previous cluster, which provides the target and the time.</param>
+    /// <param name="previousSite">The previous cluster, which provides the target and the time.</param>
     /// <param name="random">The source of randomness for the run.</param>
-    public RestoredCluster(string name, IReadOnlyDictionary<string, byte[]> files, StateLedger ledger, BackupSite earlier, SplittableRandom random)
+    public RestoredCluster(
+        string name, IReadOnlyDictionary<string, byte[]> files, StateLedger ledger, BackupSite previousSite, SplittableRandom random)
     {
         _name = name;
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {
             Seed = random.NextUInt64(),
             Members = 1,
-            Formats = Builds.Formats(Builds.Last, 1, Builds.KeyValueFormatMax),
-            OpenMachine = (_, directory) => _machine = new KeyValueStateMachine(directory, StateLedger.Files, wakesWatchesInline: true),
+            Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
+            OpenMachine = (_, directory) => _machine = new KeyValueStateMachine(directory, StateLedger.StoreOptions, wakesWatchesInline: true),
         })
         {
-            TraceLine = earlier.Cluster.TraceLine is { } trace ? line => trace($"{name}: {line.TrimStart()}") : null,
+            TraceLine = previousSite.Cluster.TraceLine is { } trace ? line => trace($"{name}: {line.TrimStart()}") : null,
         };
-        Site = new BackupSite(cluster, earlier.Target, ledger, earlier.Now.AddMilliseconds(10));
+        Site = new BackupSite(cluster, previousSite.Target, ledger, previousSite.Now.AddMilliseconds(10));
         Node.Restore(files);
         Restart();
     }
@@ -47,19 +48,19 @@ internal sealed class RestoredCluster : IDisposable
     /// Whether a real member would have a generated ID. A simulated member always has ID 1, which the store treats as a member from before the Peers
     /// option existed.
     /// </summary>
-    public bool HasDrawnId { get; init; }
+    public bool HasGeneratedId { get; init; }
 
     public KeyValueStateMachine Machine => _machine!;
 
     /// <summary>The store, which begins to save backups when it is first used.</summary>
     public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, Options(Site.Target.Keys.ForNextProcess()));
 
-    public ReplicatedObject<CommandCounter> CommandCounter => _tally ??= Backups.CommandCounter.Open(Store);
+    public ReplicatedObject<CommandCounter> CommandCounter => _counter ??= Backups.CommandCounter.Open(Store);
 
     public SimulatedNode Node => Site.Cluster.Nodes[0];
 
     /// <summary>Restores as <see cref="RestorePoint.Restore"/> does.</summary>
-    public static RestoredCluster FromPoint(string name, RestorePoint point, BackupSite earlier, SplittableRandom random)
+    public static RestoredCluster FromPoint(string name, RestorePoint point, BackupSite previousSite, SplittableRandom random)
     {
         SimulatedDisk disk = new(random.Fork("disk"));
         using (MvccStore store = point.Build(disk.Root.OpenDirectory("store"), new KeyValueStoreOptions(), StoreRecovery.RevisionBump, null))
@@ -69,7 +70,7 @@ internal sealed class RestoredCluster : IDisposable
                 batch.Commit(default);
             store.Checkpoint();
         }
-        return new RestoredCluster(name, FilesOf(disk), new StateLedger(disk.ReadFile(StoreFile)), earlier, random);
+        return new RestoredCluster(name, FilesOf(disk), new StateLedger(disk.ReadFile(StoreFile)), previousSite, random);
     }
 
     /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power failure in the middle.</summary>
@@ -100,7 +101,7 @@ internal sealed class RestoredCluster : IDisposable
         Dispose();
         Node.Start();
         Site.Cluster.RunUntil(() => Node.Requests!.Status is { Raft: { Role: Role.Leader, Configuration.Identity: not 0 } raft } status
-            && status.ActiveFormat == Node.Speaks.Max && raft.Applied == raft.Last.Index);
+            && status.ActiveFormat == Node.ProcessFormats.Max && raft.Applied == raft.Last.Index);
     }
 
     public void Await(Task task)
@@ -110,7 +111,7 @@ internal sealed class RestoredCluster : IDisposable
     }
 
     /// <summary>Waits until everything that was written is saved.</summary>
-    public void Save()
+    public void WaitForBackup()
     {
         _ = Store;
         long index = Machine.Applied.Index.Value;
@@ -134,22 +135,22 @@ internal sealed class RestoredCluster : IDisposable
     public void Dispose()
     {
         Node.Crash();
-        _tally?.Dispose();
+        _counter?.Dispose();
         if (_store is not null)
             _ = _store.DisposeAsync().AsTask();
         _machine?.Dispose();
-        (_machine, _store, _tally) = (null, null, null);
+        (_machine, _store, _counter) = (null, null, null);
     }
 
     private KeyValueStoreOptions Options((string? Current, string? Previous) keys) => new()
     {
-        ClusterId = _name, Peers = HasDrawnId ? null : "replicas:7000", Backup = Site.Options(Node), TimeProvider = Site.Clock(Node),
+        ClusterId = _name, Peers = HasGeneratedId ? null : "replicas:7000", Backup = Site.Options(Node), TimeProvider = Site.Clock(Node),
         LeaseTimeProvider = Node.Requests!.Time, BackupEncryptionKey = keys.Current, PreviousBackupEncryptionKey = keys.Previous,
     };
 
     private void RequireFullBackup(BackupName last)
     {
-        BackupHistory history = new BackupListing([.. Site.Target.Files.Keys]).Of(last.History);
+        BackupHistory history = new BackupListing([.. Site.Target.Files.Keys]).GetHistory(last.History);
         if (history.Ancestry(last).Last().Parent == 0 && !history.FullsBefore(last).Any())
             throw new SimulationException($"Restore: the backups are reported as healthy, but no full backup leads to {last}.");
     }

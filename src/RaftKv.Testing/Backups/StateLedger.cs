@@ -7,11 +7,11 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Testing.Backups;
 
 /// <summary>Every state that a cluster has had. They are computed by applying its committed commands one at a time to a fault-free store.</summary>
-/// <param name="origin">The store's initial file, or null for an empty store.</param>
+/// <param name="initialFile">The store's initial file, or null for an empty store.</param>
 /// <param name="sessionsMax">The cluster's session limit, which determines whether some commands are applied.</param>
-internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable.SessionsMax) : ICommandResults
+internal sealed class StateLedger(byte[]? initialFile, int sessionsMax = SessionTable.SessionsMax) : ICommandResults
 {
-    public static readonly MvccOptions Files = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, ReserveBytes = 0 };
+    public static readonly MvccOptions StoreOptions = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, ReserveBytes = 0 };
 
     private readonly List<Command> _commands = [];
     private readonly List<StoreState> _states = [];
@@ -39,7 +39,7 @@ internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable
     /// <summary>Returns the ledger for a copy of the cluster's directory that is taken now.</summary>
     public StateLedger Copy()
     {
-        StateLedger copy = new(origin, sessionsMax);
+        StateLedger copy = new(initialFile, sessionsMax);
         copy._commands.AddRange(_commands);
         return copy;
     }
@@ -55,24 +55,24 @@ internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable
         if (_replayed == _commands.Count)
             return this;
         using MemoryDirectory directory = new();
-        if (origin is not null)
+        if (initialFile is not null)
         {
             using IStorageFile file = directory.Create(MvccStore.FileName);
-            file.Write(0, origin);
+            file.Write(0, initialFile);
         }
-        using KeyValueStateMachine machine = new(directory, Files, wakesWatchesInline: true) { SessionsMax = sessionsMax };
+        using KeyValueStateMachine machine = new(directory, StoreOptions, wakesWatchesInline: true) { SessionsMax = sessionsMax };
         for (int next = 0; next <= _commands.Count; next++)
         {
             if (next > 0)
                 machine.Apply([_commands[next - 1]], this);
             if (next > _replayed)
-                Note(machine);
+                RecordState(machine);
         }
         _replayed = _commands.Count;
         return this;
     }
 
-    private void Note(KeyValueStateMachine machine)
+    private void RecordState(KeyValueStateMachine machine)
     {
         using MvccReadTransaction view = machine.Store.BeginRead();
         long index = machine.Applied.Index.Value;

@@ -48,7 +48,7 @@ internal sealed record StoreState(
             string.Join(' ', records[true]))
         {
             TimesToLive = leases.ToDictionary(static lease => lease.Id, static lease => lease.Record!.Value.TimeToLive),
-            Remaining = leases.ToDictionary(static lease => lease.Id, lease => lease.Record!.Value.RemainingAt(clock.For(lease.Id))),
+            Remaining = leases.ToDictionary(static lease => lease.Id, lease => lease.Record!.Value.RemainingAt(clock.ForLease(lease.Id))),
         };
     }
 

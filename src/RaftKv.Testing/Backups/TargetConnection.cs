@@ -16,18 +16,18 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
 
     private readonly IRaftNode _process = node.Requests!;
 
-    private SimulatedTarget Target => site.Target;
+    private SimulatedBackupTarget Target => site.Target;
 
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
-        Target.IsDistorted |= !site.IsTrusted(node);
-        SavedFile file = new()
+        Target.HasCorruptState |= !site.IsTrusted(node);
+        SimulatedBackupFile file = new()
         {
             Name = BackupName.Parse(name),
             Ledger = site.Ledger,
             Index = node.Machine!.Applied.Index.Value,
             Time = site.Now,
-            IsClockRight = site.IsClockRight(node),
+            IsClockCorrect = site.IsClockCorrect(node),
             Writer = (_process, _process.Status.Raft.Term.Value),
         };
         return UploadAsync(name, content, file);
@@ -40,14 +40,14 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {
-        SavedFile? file = Target.Files.GetValueOrDefault(name);
+        SimulatedBackupFile? file = Target.Files.GetValueOrDefault(name);
         file?.IsOutdated = true;
         return RequestAsync(() =>
         {
             if (Target.Fault == "locks" || file?.IsLocked == true)
                 throw new IOException("The file is locked.");
-            site.Cluster.Note(node.Id, $"deletes {name}");
-            if (Target.Files.Remove(name, out SavedFile? deleted))
+            site.Cluster.TraceEvent(node.Id, $"deletes {name}");
+            if (Target.Files.Remove(name, out SimulatedBackupFile? deleted))
                 deleted.DeletedAt = site.Now;
             return true;
         });
@@ -56,7 +56,7 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
     public override string ToString() => Target.ToString();
 
     // Delay before reading, so that the store keeps changing while its view is open.
-    private async Task UploadAsync(string name, Stream content, SavedFile file)
+    private async Task UploadAsync(string name, Stream content, SimulatedBackupFile file)
     {
         await Task.Delay(TimeSpan.FromMilliseconds(1 + random.Next(10)), _process.Time).InPlace();
         if (Target.Fault == "interrupts" && file.Name is { IsFull: true })
@@ -71,9 +71,9 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
         }
         await RequestAsync(() =>
         {
-            site.Cluster.Note(node.Id, $"saves {name}");
+            site.Cluster.TraceEvent(node.Id, $"saves {name}");
             Target.Written.Add(file);
-            site.Cluster.Exercised?.Invoke(Feature.Backup);
+            site.Cluster.FeatureExercised?.Invoke(Feature.Backup);
             return Target.Files[name] = file;
         }).InPlace();
     }

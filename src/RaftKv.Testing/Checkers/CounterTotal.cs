@@ -17,23 +17,26 @@ public sealed class CounterTotal(string prefix) : IHistoryChecker
     public IReadOnlyList<string> Check(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        List<string> breaches = [];
-        foreach (IGrouping<string, HistoryCall> counter in history.Calls.Where(IsRaise).GroupBy(call => call.Call.Then[0].Key))
+        List<string> violations = [];
+        foreach (IGrouping<string, HistoryCall> counter in history.Calls.Where(IsIncrement).GroupBy(call => call.Call.Then[0].Key))
         {
-            int sure = counter.Count(call => call.Answer is { Succeeded: true });
-            int unsure = counter.Count(call => call.Fate == CallFate.Unknown);
+            int acknowledged = counter.Count(call => call.Answer is { Succeeded: true });
+            int unknown = counter.Count(call => call.Fate == CallFate.Unknown);
             foreach (MemberState state in history.Events.OfType<MemberState>())
             {
                 string text = state.Pairs.FirstOrDefault(pair => pair.Key == counter.Key).Value ?? "0";
                 long total = long.Parse(text, CultureInfo.InvariantCulture);
-                if (total < sure || total > sure + unsure)
-                    breaches.Add(
-                        $"{state.Actor} has {total} in {counter.Key}, but {sure} increments were acknowledged and {unsure} have an unknown outcome.");
+                if (total < acknowledged || total > acknowledged + unknown)
+                {
+                    violations.Add(
+                        $"{state.Actor} has {total} in {counter.Key}, but {acknowledged} increments were acknowledged "
+                        + $"and {unknown} have an unknown outcome.");
+                }
             }
         }
-        return breaches;
+        return violations;
     }
 
-    private bool IsRaise(HistoryCall call) => call.Call is { IsTransaction: true, Then: [{ Kind: StoreStepKind.Put } put] }
+    private bool IsIncrement(HistoryCall call) => call.Call is { IsTransaction: true, Then: [{ Kind: StoreStepKind.Put } put] }
         && put.Key.StartsWith(prefix, StringComparison.Ordinal);
 }

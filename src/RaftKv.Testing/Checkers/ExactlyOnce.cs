@@ -17,32 +17,32 @@ public sealed class ExactlyOnce : IHistoryChecker
     {
         ArgumentNullException.ThrowIfNull(history);
         RevisionLog log = history.Revisions;
-        Dictionary<(string Key, string Value), (int Asked, int Happened)> puts = [];
+        Dictionary<(string Key, string Value), (int Requested, int Happened)> puts = [];
         foreach (HistoryCall call in history.Calls)
         {
             foreach ((string, string) put in Puts(call))
-                CollectionsMarshal.GetValueRefOrAddDefault(puts, put, out _).Asked++;
+                CollectionsMarshal.GetValueRefOrAddDefault(puts, put, out _).Requested++;
         }
         foreach (HistoryChange change in log.Changes)
         {
             if (change.Value is not null)
                 CollectionsMarshal.GetValueRefOrAddDefault(puts, (change.Key, change.Value), out _).Happened++;
         }
-        List<string> breaches = [];
+        List<string> violations = [];
         foreach (HistoryCall call in history.Calls)
         {
             foreach ((string Key, string Value) put in Puts(call))
             {
-                (int asked, int happened) = puts[put];
-                if (asked == 1 && happened > 1)
-                    breaches.Add($"{call}: {put.Value} was put {happened} times.");
-                else if (asked == 1 && happened == 1 && call.Fate == CallFate.Failed)
-                    breaches.Add($"{call}: the call failed, but {put.Value} was written.");
+                (int requested, int applied) = puts[put];
+                if (requested == 1 && applied > 1)
+                    violations.Add($"{call}: {put.Value} was put {applied} times.");
+                else if (requested == 1 && applied == 1 && call.Fate == CallFate.Failed)
+                    violations.Add($"{call}: the call failed, but {put.Value} was written.");
             }
         }
-        breaches.AddRange(puts.Where(put => put.Value.Asked == 0)
+        violations.AddRange(puts.Where(put => put.Value.Requested == 0)
             .Select(put => $"{put.Key.Value} was put to {put.Key.Key}, but no client requested that write."));
-        return breaches;
+        return violations;
     }
 
     // A call with a single step needs no Distinct.

@@ -19,6 +19,6 @@ public static class HistoryCheckers
     public static IReadOnlyList<string> Check(History history, IEnumerable<IHistoryChecker> checkers)
     {
         ArgumentNullException.ThrowIfNull(checkers);
-        return [.. checkers.SelectMany(checker => checker.Check(history).Select(breach => $"{checker.Property}: {breach}"))];
+        return [.. checkers.SelectMany(checker => checker.Check(history).Select(violation => $"{checker.Property}: {violation}"))];
     }
 }

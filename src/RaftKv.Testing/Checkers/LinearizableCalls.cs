@@ -30,9 +30,9 @@ public sealed class LinearizableCalls(long stepsMax = 2_000_000) : IHistoryCheck
         ArgumentNullException.ThrowIfNull(history);
         HistoryCall[] calls = [.. history.Calls.Where(call => call.Fate != CallFate.Failed && call.Call.IsLinearizable)];
         return LinearizabilityChecker.Check(
-            new StoreModel(calls.Select(call => call.Call)), calls.Select(Timed), stepsMax);
+            new StoreModel(calls.Select(call => call.Call)), calls.Select(ToTimedCall), stepsMax);
     }
 
-    private static TimedCall<StoreCall, StoreAnswer> Timed(HistoryCall call) =>
+    private static TimedCall<StoreCall, StoreAnswer> ToTimedCall(HistoryCall call) =>
         new(call.Call, call.Started, call.Fate == CallFate.Unknown ? long.MaxValue : call.Ended, call.Answer);
 }

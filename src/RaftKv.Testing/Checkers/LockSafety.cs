@@ -21,11 +21,11 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
     public IReadOnlyList<string> Check(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        return [.. InRevisions(history.Revisions), .. InTime(history.Calls)];
+        return [.. CheckRevisions(history.Revisions), .. CheckClientView(history.Calls)];
     }
 
     // Checks the store's changes, revision by revision. A revision is atomic, so its fenced writes are checked against the previous holder.
-    private IEnumerable<string> InRevisions(RevisionLog log)
+    private IEnumerable<string> CheckRevisions(RevisionLog log)
     {
         Dictionary<string, string> holders = [];
         for (long revision = log.First; log.IsComplete && revision <= log.Last; revision++)
@@ -33,13 +33,13 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
             IReadOnlyList<HistoryChange> changes = log[revision]?.Changes ?? [];
             foreach (HistoryChange write in changes)
             {
-                string? holder = Name(write.Key, fenced) is { } name ? holders.GetValueOrDefault(name, "nobody") : null;
+                string? holder = StripPrefix(write.Key, fenced) is { } name ? holders.GetValueOrDefault(name, "nobody") : null;
                 if (holder is not null && write.Value is { } value && !value.StartsWith($"{holder}.", StringComparison.Ordinal))
                     yield return $"revision {revision} put {value} to {write.Key} while {holder} held its lock.";
             }
             foreach (HistoryChange change in changes)
             {
-                if (Name(change.Key, locks) is not { } name)
+                if (StripPrefix(change.Key, locks) is not { } name)
                     continue;
                 if (change.Value is { } token && holders.TryGetValue(name, out string? holder))
                     yield return $"revision {revision} gave {change.Key} to {token} while {holder} held it.";
@@ -52,43 +52,44 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
     }
 
     // Checks the clients' view. A lock is certainly held from the response that grants it until the start of a call that releases or breaks it.
-    private IEnumerable<string> InTime(IReadOnlyList<HistoryCall> calls)
+    private IEnumerable<string> CheckClientView(IReadOnlyList<HistoryCall> calls)
     {
         Dictionary<string, string> holders = [];
-        HashSet<string> ending = [];
+        HashSet<string> releasedTokens = [];
         IEnumerable<(int At, HistoryCall Call, bool IsEnd)> moments =
         [
-            .. calls.Where(call => Taken(call.Call) is not null && call.Answer is { Succeeded: true }).Select(call => (call.Ended, call, true)),
-            .. calls.Where(call => Ended(call.Call) is not null).Select(call => (call.Started, call, false)),
+            .. calls.Where(call => FindAcquisition(call.Call) is not null && call.Answer is { Succeeded: true })
+                .Select(call => (call.Ended, call, true)),
+            .. calls.Where(call => FindRelease(call.Call) is not null).Select(call => (call.Started, call, false)),
         ];
         foreach ((_, HistoryCall call, bool isEnd) in moments.OrderBy(moment => moment.At))
         {
             if (!isEnd)
             {
-                StoreGuard hold = Ended(call.Call)!;
-                ending.Add(hold.Value!);
-                if (holders.GetValueOrDefault(hold.Key) == hold.Value)
-                    holders.Remove(hold.Key);
+                StoreGuard releaseGuard = FindRelease(call.Call)!;
+                releasedTokens.Add(releaseGuard.Value!);
+                if (holders.GetValueOrDefault(releaseGuard.Key) == releaseGuard.Value)
+                    holders.Remove(releaseGuard.Key);
                 continue;
             }
             // Skip a late response if another client has already asked to break this hold, because the caller may no longer have the lock.
-            StoreStep taken = Taken(call.Call)!;
-            if (ending.Contains(taken.Text!))
+            StoreStep acquisition = FindAcquisition(call.Call)!;
+            if (releasedTokens.Contains(acquisition.Text!))
                 continue;
-            if (holders.TryGetValue(taken.Key, out string? holder))
+            if (holders.TryGetValue(acquisition.Key, out string? holder))
                 yield return $"{call}: the lock was acquired while {holder} held it, and no release had been requested.";
-            holders[taken.Key] = taken.Text!;
+            holders[acquisition.Key] = acquisition.Text!;
         }
     }
 
     // Returns the put with which a call acquires a lock, or null.
-    private StoreStep? Taken(StoreCall call) => call.Then.FirstOrDefault(step =>
-        step.Kind == StoreStepKind.Put && Name(step.Key, locks) is not null && call.Guards.Contains(new StoreGuard(step.Key, null)));
+    private StoreStep? FindAcquisition(StoreCall call) => call.Then.FirstOrDefault(step =>
+        step.Kind == StoreStepKind.Put && StripPrefix(step.Key, locks) is not null && call.Guards.Contains(new StoreGuard(step.Key, null)));
 
     // Returns the hold that a call releases or breaks, or null.
-    private StoreGuard? Ended(StoreCall call) => call.Guards.FirstOrDefault(guard =>
+    private StoreGuard? FindRelease(StoreCall call) => call.Guards.FirstOrDefault(guard =>
         guard.Value is not null && call.Then.Any(step => step.Kind == StoreStepKind.Delete && step.Key == guard.Key)
-        && Name(guard.Key, locks) is not null);
+        && StripPrefix(guard.Key, locks) is not null);
 
-    private static string? Name(string key, string prefix) => key.StartsWith(prefix, StringComparison.Ordinal) ? key[prefix.Length..] : null;
+    private static string? StripPrefix(string key, string prefix) => key.StartsWith(prefix, StringComparison.Ordinal) ? key[prefix.Length..] : null;
 }

@@ -13,30 +13,30 @@ public sealed class NoAcknowledgedWriteLost : IHistoryChecker
     {
         ArgumentNullException.ThrowIfNull(history);
         RevisionLog log = history.Revisions;
-        List<string> breaches = [];
+        List<string> violations = [];
         foreach (HistoryCall call in history.Calls.Where(call => call.Answer is not null && !call.Call.IsReadOnly))
         {
-            StoreAnswer answer = call.Answer!;
-            if (answer.Revision < log.First || answer.Revision > log.Last)
+            StoreAnswer response = call.Answer!;
+            if (response.Revision < log.First || response.Revision > log.Last)
                 continue;
-            foreach (StoreStep put in Last(answer.Succeeded ? call.Call.Then : call.Call.Else))
+            foreach (StoreStep put in FinalPuts(response.Succeeded ? call.Call.Then : call.Call.Else))
             {
-                if (log[answer.Revision]?.Changes.Any(change => change.Key == put.Key && change.Value == put.Text) != true)
-                    breaches.Add($"{call} was acknowledged, but revision {answer.Revision} does not hold it.");
+                if (log[response.Revision]?.Changes.Any(change => change.Key == put.Key && change.Value == put.Text) != true)
+                    violations.Add($"{call} was acknowledged, but revision {response.Revision} does not hold it.");
             }
         }
-        breaches.AddRange(history.Events.OfType<MemberState>().GroupBy(state => state.Actor).Select(states => states.Last())
+        violations.AddRange(history.Events.OfType<MemberState>().GroupBy(state => state.Actor).Select(states => states.Last())
             .Where(state => state.Revision < log.Last)
             .Select(state => $"{state.Actor} ended at revision {state.Revision}, but {log.Last} was delivered."));
         long acknowledged = history.Calls.Max(call => call.Answer?.Revision) ?? 0;
-        breaches.AddRange(history.Events.OfType<MemberState>().GroupBy(state => state.Actor).Select(states => states.Last())
+        violations.AddRange(history.Events.OfType<MemberState>().GroupBy(state => state.Actor).Select(states => states.Last())
             .Where(state => state.Revision < acknowledged)
             .Select(state => $"{state.Actor} ended at revision {state.Revision}, but {acknowledged} was acknowledged."));
-        return breaches;
+        return violations;
     }
 
     // If a transaction writes a key several times, only the last write counts.
-    private static IEnumerable<StoreStep> Last(IReadOnlyList<StoreStep> steps) =>
+    private static IEnumerable<StoreStep> FinalPuts(IReadOnlyList<StoreStep> steps) =>
         steps.Where(step => step.Kind is StoreStepKind.Put or StoreStepKind.Delete).GroupBy(step => step.Key)
             .Select(group => group.Last()).Where(step => step.Kind == StoreStepKind.Put);
 }

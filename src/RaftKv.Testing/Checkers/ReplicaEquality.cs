@@ -12,18 +12,18 @@ public sealed class ReplicaEquality : IHistoryChecker
     public IReadOnlyList<string> Check(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        List<string> breaches = [];
+        List<string> violations = [];
         foreach (IGrouping<long, MemberState> revision in history.Events.OfType<MemberState>().GroupBy(state => state.Revision))
         {
             MemberState first = revision.First();
             foreach (MemberState other in revision)
             {
                 if (!other.Pairs.SequenceEqual(first.Pairs))
-                    breaches.Add($"{first.Actor} and {other.Actor} hold different pairs at revision {revision.Key}.");
+                    violations.Add($"{first.Actor} and {other.Actor} hold different pairs at revision {revision.Key}.");
                 else if (other.Hash != first.Hash)
-                    breaches.Add($"{first.Actor} and {other.Actor} have hashes {first.Hash:X8} and {other.Hash:X8} at {revision.Key}.");
+                    violations.Add($"{first.Actor} and {other.Actor} have hashes {first.Hash:X8} and {other.Hash:X8} at {revision.Key}.");
             }
         }
-        return breaches;
+        return violations;
     }
 }

@@ -16,25 +16,25 @@ public sealed class RevisionOrder : IHistoryChecker
     {
         ArgumentNullException.ThrowIfNull(history);
         RevisionLog log = history.Revisions;
-        List<string> breaches = [.. AgainstTime(history)];
+        List<string> violations = [.. CheckRealTimeOrder(history)];
         if (!log.IsComplete)
-            return breaches;
-        HistoryCall[] answered =
+            return violations;
+        HistoryCall[] completed =
         [
             .. history.Calls.Where(call => call.Answer is not null && ReadRevision(call) <= log.Last).OrderBy(ReadRevision),
         ];
         StoreModel model = new(history.Calls.Select(call => call.Call));
         StoreModelState state = model.Initial;
         long revision = 1;
-        foreach (HistoryCall call in answered)
+        foreach (HistoryCall call in completed)
         {
             for (; revision < ReadRevision(call); revision++)
-                state = Changed(state, log[revision + 1]!.Value.Changes);
-            model.Apply(state, call.Call, out StoreAnswer correct);
-            if (!correct.Agrees(call.Answer!))
-                breaches.Add($"{call}: at revision {revision} the correct response is {string.Join(' ', correct.Results)}.");
+                state = ApplyChanges(state, log[revision + 1]!.Value.Changes);
+            model.Apply(state, call.Call, out StoreAnswer expected);
+            if (!expected.Agrees(call.Answer!))
+                violations.Add($"{call}: at revision {revision} the correct response is {string.Join(' ', expected.Results)}.");
         }
-        return breaches;
+        return violations;
     }
 
     // A write is checked against the state just before its revision, and a read against the state at its revision.
@@ -42,8 +42,8 @@ public sealed class RevisionOrder : IHistoryChecker
     {
         if (call.Call.AtRevision > 0)
             return call.Call.AtRevision;
-        StoreAnswer answer = call.Answer!;
-        return IsWrite(call) ? answer.Revision - 1 : answer.Revision;
+        StoreAnswer response = call.Answer!;
+        return IsWrite(call) ? response.Revision - 1 : response.Revision;
     }
 
     // A transaction whose branch changed nothing has no revision of its own.
@@ -54,30 +54,30 @@ public sealed class RevisionOrder : IHistoryChecker
             step.First.Kind == StoreStepKind.Put || (step.First.Kind == StoreStepKind.Delete && step.Second != "0"));
     }
 
-    private static StoreModelState Changed(StoreModelState state, IReadOnlyList<HistoryChange> changes)
+    private static StoreModelState ApplyChanges(StoreModelState state, IReadOnlyList<HistoryChange> changes)
     {
         foreach (HistoryChange change in changes)
             state = state.With(change.Key, change.Value);
         return state;
     }
 
-    private static IEnumerable<string> AgainstTime(History history)
+    private static IEnumerable<string> CheckRealTimeOrder(History history)
     {
         // Sweep the starts and ends in order, tracking the highest revision that was returned before each call began.
-        HistoryCall[] ends = [.. history.Calls.Where(call => call.Answer is not null).OrderBy(call => call.Ended)];
-        (long newest, HistoryCall? by, int ended) = (0L, null, 0);
+        HistoryCall[] callsByEnd = [.. history.Calls.Where(call => call.Answer is not null).OrderBy(call => call.Ended)];
+        (long newest, HistoryCall? newestCall, int ended) = (0L, null, 0);
         foreach (HistoryCall call in history.Calls.Where(call => call.Answer is not null && call.Call.IsLinearizable))
         {
-            for (; ended < ends.Length && ends[ended].Ended < call.Started; ended++)
+            for (; ended < callsByEnd.Length && callsByEnd[ended].Ended < call.Started; ended++)
             {
-                if (ends[ended].Answer!.Revision > newest)
-                    (newest, by) = (ends[ended].Answer!.Revision, ends[ended]);
+                if (callsByEnd[ended].Answer!.Revision > newest)
+                    (newest, newestCall) = (callsByEnd[ended].Answer!.Revision, callsByEnd[ended]);
             }
-            long least = IsWrite(call) ? newest + 1 : newest;
-            if (call.Answer!.Revision < least)
-                yield return $"{call} began after revision {newest} had been returned to {by}.";
+            long minRevision = IsWrite(call) ? newest + 1 : newest;
+            if (call.Answer!.Revision < minRevision)
+                yield return $"{call} began after revision {newest} had been returned to {newestCall}.";
         }
-        foreach (IGrouping<long, HistoryCall> revision in ends.Where(IsWrite).GroupBy(call => call.Answer!.Revision))
+        foreach (IGrouping<long, HistoryCall> revision in callsByEnd.Where(IsWrite).GroupBy(call => call.Answer!.Revision))
         {
             if (revision.Count() > 1)
                 yield return $"revision {revision.Key} was given to {string.Join(" and to ", revision)}.";

@@ -53,28 +53,28 @@ public sealed class StoreModel : SequentialModel<StoreModelState, StoreCall, Sto
     {
         ArgumentNullException.ThrowIfNull(state);
         ArgumentNullException.ThrowIfNull(call);
-        StoreModelState now = state;
-        bool holds = true;
+        StoreModelState current = state;
+        bool guardsPass = true;
         foreach (StoreGuard guard in call.Guards)
-            holds &= state[guard.Key] == guard.Value;
-        IReadOnlyList<StoreStep> steps = holds ? call.Then : call.Else;
+            guardsPass &= state[guard.Key] == guard.Value;
+        IReadOnlyList<StoreStep> steps = guardsPass ? call.Then : call.Else;
         string[] results = steps.Count == 0 ? [] : new string[steps.Count];
         for (int i = 0; i < results.Length; i++)
-            results[i] = Run(steps[i], ref now);
-        answer = new StoreAnswer(0, holds, results);
-        return now;
+            results[i] = Run(steps[i], ref current);
+        answer = new StoreAnswer(0, guardsPass, results);
+        return current;
     }
 
-    private static string Run(StoreStep step, ref StoreModelState now)
+    private static string Run(StoreStep step, ref StoreModelState current)
     {
-        StoreModelState before = now;
+        StoreModelState before = current;
         switch (step.Kind)
         {
             case StoreStepKind.Put:
-                now = before.With(step.Key, step.Text);
+                current = before.With(step.Key, step.Text);
                 return ".";
             case StoreStepKind.Delete:
-                now = before.With(step.Key, null);
+                current = before.With(step.Key, null);
                 return before[step.Key] is null ? "0" : "1";
             case StoreStepKind.Get:
                 return StoreAnswer.Value(before[step.Key]);

@@ -17,18 +17,18 @@ public sealed class StoreModelState : IEquatable<StoreModelState>
     public IReadOnlyList<KeyValuePair<string, string>> Pairs => _pairs;
 
     /// <summary>The value of a key, or null.</summary>
-    public string? this[string key] => Find(key) is >= 0 and var at ? _pairs[at].Value : null;
+    public string? this[string key] => Find(key) is >= 0 and var index ? _pairs[index].Value : null;
 
     /// <summary>Returns a copy with a new value for a key. A null value removes the key.</summary>
     public StoreModelState With(string key, string? value)
     {
-        int at = Find(key);
-        if (at < 0)
-            return value is null ? this : new StoreModelState([.. _pairs[..~at], KeyValuePair.Create(key, value), .. _pairs[~at..]]);
+        int index = Find(key);
+        if (index < 0)
+            return value is null ? this : new StoreModelState([.. _pairs[..~index], KeyValuePair.Create(key, value), .. _pairs[~index..]]);
         if (value is null)
-            return new StoreModelState([.. _pairs[..at], .. _pairs[(at + 1)..]]);
+            return new StoreModelState([.. _pairs[..index], .. _pairs[(index + 1)..]]);
         KeyValuePair<string, string>[] changed = [.. _pairs];
-        changed[at] = KeyValuePair.Create(key, value);
+        changed[index] = KeyValuePair.Create(key, value);
         return new StoreModelState(changed);
     }
 

@@ -17,43 +17,43 @@ public sealed class TransferSum(string prefix, long total) : IHistoryChecker
     public IReadOnlyList<string> Check(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        List<string> breaches = [];
+        List<string> violations = [];
         foreach (HistoryCall call in history.Calls.Where(call => call.Answer is not null))
         {
-            foreach ((StoreStep step, string word) in call.Call.Then.Zip(call.Answer!.Results))
+            foreach ((StoreStep step, string result) in call.Call.Then.Zip(call.Answer!.Results))
             {
                 if (step.Kind == StoreStepKind.Range && step.Covers(prefix) && call.Answer.Succeeded)
-                    Compare(StoreAnswer.Pairs(word), $"{call}", breaches);
+                    CheckSum(StoreAnswer.Pairs(result), $"{call}", violations);
             }
         }
         foreach (MemberState state in history.Events.OfType<MemberState>())
-            Compare(state.Pairs, $"{state.Actor} at revision {state.Revision}", breaches);
+            CheckSum(state.Pairs, $"{state.Actor} at revision {state.Revision}", violations);
         RevisionLog log = history.Revisions;
-        StoreModelState now = StoreModelState.Empty;
+        StoreModelState current = StoreModelState.Empty;
         for (long revision = log.First; log.IsComplete && revision <= log.Last; revision++)
         {
-            StoreModelState before = now;
+            StoreModelState before = current;
             foreach (HistoryChange change in log[revision]?.Changes ?? [])
-                now = IsAccount(change.Key) ? now.With(change.Key, change.Value) : now;
-            if (!ReferenceEquals(now, before))
-                Compare(now.Pairs, $"revision {revision}", breaches);
+                current = IsAccount(change.Key) ? current.With(change.Key, change.Value) : current;
+            if (!ReferenceEquals(current, before))
+                CheckSum(current.Pairs, $"revision {revision}", violations);
         }
-        return breaches;
+        return violations;
     }
 
     // A state without any account is skipped, because the accounts are not created yet.
-    private void Compare(IReadOnlyList<KeyValuePair<string, string>> pairs, FormattableString where, List<string> breaches)
+    private void CheckSum(IReadOnlyList<KeyValuePair<string, string>> pairs, FormattableString context, List<string> violations)
     {
-        (long sum, bool isOpen) = (0, false);
+        (long sum, bool hasAccounts) = (0, false);
         foreach ((string key, string balance) in pairs)
         {
             if (!IsAccount(key))
                 continue;
             sum += long.Parse(balance, CultureInfo.InvariantCulture);
-            isOpen = true;
+            hasAccounts = true;
         }
-        if (isOpen && sum != total)
-            breaches.Add($"{where.ToString(CultureInfo.InvariantCulture)} shows the sum {sum} instead of {total}.");
+        if (hasAccounts && sum != total)
+            violations.Add($"{context.ToString(CultureInfo.InvariantCulture)} shows the sum {sum} instead of {total}.");
     }
 
     private bool IsAccount(string key) => key.StartsWith(prefix, StringComparison.Ordinal);

@@ -16,30 +16,30 @@ public sealed class WatchOrder : IHistoryChecker
     {
         ArgumentNullException.ThrowIfNull(history);
         RevisionLog log = history.Revisions;
-        List<string> breaches = [];
+        List<string> violations = [];
         Dictionary<string, long> next = [];
-        foreach (HistoryEvent happened in history.Events)
+        foreach (HistoryEvent historyEvent in history.Events)
         {
-            switch (happened)
+            switch (historyEvent)
             {
                 case WatchStarted started:
                     next[started.Actor] = started.FromRevision;
                     break;
                 case WatchRefused refused when refused.CompactedRevision <= next.GetValueOrDefault(refused.Actor):
-                    breaches.Add($"{refused.Actor} was told that {next[refused.Actor]} is compacted, "
+                    violations.Add($"{refused.Actor} was told that {next[refused.Actor]} is compacted, "
                         + $"but the store was only compacted up to {refused.CompactedRevision}.");
                     break;
                 case WatchDelivered delivered:
-                    Take(delivered, next, log, breaches);
+                    CheckDelivery(delivered, next, log, violations);
                     break;
                 default:
                     break;
             }
         }
-        return breaches;
+        return violations;
     }
 
-    private static void Take(WatchDelivered delivered, Dictionary<string, long> next, RevisionLog log, List<string> breaches)
+    private static void CheckDelivery(WatchDelivered delivered, Dictionary<string, long> next, RevisionLog log, List<string> violations)
     {
         string watch = delivered.Actor;
         long expected = next.GetValueOrDefault(watch, 2);
@@ -51,25 +51,25 @@ public sealed class WatchOrder : IHistoryChecker
             for (end = start + 1; end < changes.Count && changes[end].Revision == revision;)
                 end++;
             if (revision < expected)
-                breaches.Add($"{watch} got revision {revision} again or out of order, after {expected - 1}.");
+                violations.Add($"{watch} got revision {revision} again or out of order, after {expected - 1}.");
             for (; expected < revision; expected++)
             {
                 if (log[expected] is { } missed)
-                    breaches.Add($"{watch} missed revision {expected}, which {missed.Watch} saw.");
+                    violations.Add($"{watch} missed revision {expected}, which {missed.Watch} saw.");
             }
             if (log[revision] is { } known && !IsSame(known.Changes, changes, start, end))
             {
-                breaches.Add($"{watch} saw revision {revision} as {string.Join(' ', changes.Take(start..end))}, "
+                violations.Add($"{watch} saw revision {revision} as {string.Join(' ', changes.Take(start..end))}, "
                     + $"but {known.Watch} as {string.Join(' ', known.Changes)}.");
             }
             expected = Math.Max(expected, revision + 1);
         }
         if (delivered.Through < expected - 1)
-            breaches.Add($"{watch} was given revision {expected - 1} in a batch that ends with {delivered.Through}.");
+            violations.Add($"{watch} was given revision {expected - 1} in a batch that ends with {delivered.Through}.");
         for (; expected <= delivered.Through; expected++)
         {
             if (log[expected] is { } missed)
-                breaches.Add($"{watch} missed revision {expected}, which {missed.Watch} saw.");
+                violations.Add($"{watch} missed revision {expected}, which {missed.Watch} saw.");
         }
         next[watch] = expected;
     }

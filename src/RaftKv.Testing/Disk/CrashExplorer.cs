@@ -44,60 +44,60 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
     public void Explore(Action<SimulatedDisk> check)
     {
         ArgumentNullException.ThrowIfNull(check);
-        int[] ways = disk.CrashChoices();
+        int[] choiceCounts = disk.CrashChoices();
         Moments++;
-        bool isComplete = Combinations(ways) <= statesMax;
+        bool isComplete = Combinations(choiceCounts) <= statesMax;
         MomentsComplete += isComplete ? 1 : 0;
-        foreach (int[] choices in isComplete ? All(ways) : Some(ways))
+        foreach (int[] choices in isComplete ? AllCombinations(choiceCounts) : SampleCombinations(choiceCounts))
         {
             States++;
             check(disk.AfterCrash(choices));
         }
     }
 
-    private static double Combinations(int[] ways)
+    private static double Combinations(int[] choiceCounts)
     {
         double product = 1;
-        foreach (int count in ways)
+        foreach (int count in choiceCounts)
             product *= count;
         return product;
     }
 
     /// <summary>Counts through all combinations like an odometer.</summary>
-    private static IEnumerable<int[]> All(int[] ways)
+    private static IEnumerable<int[]> AllCombinations(int[] choiceCounts)
     {
-        int[] choices = new int[ways.Length];
+        int[] choices = new int[choiceCounts.Length];
         while (true)
         {
             yield return choices;
-            int wheel = 0;
-            while (wheel < ways.Length && ++choices[wheel] == ways[wheel])
-                choices[wheel++] = 0;
-            if (wheel == ways.Length)
+            int position = 0;
+            while (position < choiceCounts.Length && ++choices[position] == choiceCounts[position])
+                choices[position++] = 0;
+            if (position == choiceCounts.Length)
                 yield break;
         }
     }
 
-    private IEnumerable<int[]> Some(int[] ways)
+    private IEnumerable<int[]> SampleCombinations(int[] choiceCounts)
     {
-        int[] none = new int[ways.Length];
-        int[] everything = [.. ways.Select(count => count - 1)];
+        int[] none = new int[choiceCounts.Length];
+        int[] everything = [.. choiceCounts.Select(count => count - 1)];
         yield return none;
         yield return everything;
-        int[] open = [.. Enumerable.Range(0, ways.Length).Where(thing => ways[thing] > 1)];
-        int alone = Math.Min(open.Length, statesMax / 4);
-        for (int i = 0; i < alone; i++)
+        int[] variableItems = [.. Enumerable.Range(0, choiceCounts.Length).Where(item => choiceCounts[item] > 1)];
+        int singleItemCount = Math.Min(variableItems.Length, statesMax / 4);
+        for (int i = 0; i < singleItemCount; i++)
         {
-            int thing = open[open.Length == alone ? i : random.Next(open.Length)];
+            int item = variableItems[variableItems.Length == singleItemCount ? i : random.Next(variableItems.Length)];
             int[] kept = (int[])none.Clone();
-            kept[thing] = everything[thing];
+            kept[item] = everything[item];
             yield return kept;
             int[] lost = (int[])everything.Clone();
-            lost[thing] = 0;
+            lost[item] = 0;
             yield return lost;
         }
 
-        for (int visited = 2 + (2 * alone); visited < statesMax; visited++)
-            yield return [.. ways.Select(count => random.Next(count))];
+        for (int visited = 2 + (2 * singleItemCount); visited < statesMax; visited++)
+            yield return [.. choiceCounts.Select(count => random.Next(count))];
     }
 }

@@ -4,9 +4,9 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Testing.Disk;
 
 /// <summary>A handle to a directory of a <see cref="SimulatedDisk"/>. It is valid until the machine crashes.</summary>
-internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames names) : IStorageDirectory
+internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryEntries names) : IStorageDirectory
 {
-    private readonly int _boot = disk.Boot;
+    private readonly int _bootNumber = disk.BootNumber;
     private bool _failed;
 
     public string Path => "/" + names.Path;
@@ -91,7 +91,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
         lock (disk.Gate)
         {
             ThrowIfUnusable();
-            DiskFault fault = disk.Begin(DiskOperationKind.FlushDirectory, names.Path, 0, 0);
+            DiskFault fault = disk.BeginOperation(DiskOperationKind.FlushDirectory, names.Path, 0, 0);
             if (fault == DiskFault.Crash)
                 throw disk.PowerOff();
             if (fault == DiskFault.Fail)
@@ -112,7 +112,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
             if (names.Locked)
                 throw new StorageLockedException($"{Path} is locked by another live process.");
             names.Locked = true;
-            return new HeldLock(disk, names, _boot);
+            return new HeldLock(disk, names, _bootNumber);
         }
     }
 
@@ -122,7 +122,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
 
     private void Change(DiskOperationKind kind, string name, Action change)
     {
-        DiskFault fault = disk.Begin(kind, names.Join(name), 0, 0);
+        DiskFault fault = disk.BeginOperation(kind, names.Join(name), 0, 0);
         change();
         if (fault == DiskFault.Crash)
             throw disk.PowerOff();
@@ -144,12 +144,12 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
 
     private void ThrowIfUnusable()
     {
-        disk.ThrowIfDead(_boot);
+        disk.ThrowIfCrashed(_bootNumber);
         if (_failed)
             throw new StorageFailedException($"A flush of the directory {Path} failed, so the directory can no longer be used.");
     }
 
-    private sealed class HeldLock(SimulatedDisk disk, SimulatedNames names, int boot) : IDisposable
+    private sealed class HeldLock(SimulatedDisk disk, SimulatedDirectoryEntries names, int boot) : IDisposable
     {
         private bool _released;
 
@@ -157,7 +157,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
         {
             lock (disk.Gate)
             {
-                if (!_released && boot == disk.Boot)
+                if (!_released && boot == disk.BootNumber)
                     names.Locked = false;
                 _released = true;
             }

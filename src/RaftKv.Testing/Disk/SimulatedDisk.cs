@@ -15,9 +15,9 @@ namespace RaftKv.Testing.Disk;
 /// <param name="random">Decides what crashes keep and what failed flushes write. Do not share it.</param>
 public sealed class SimulatedDisk(SplittableRandom random)
 {
-    private SimulatedNames _root = new("");
-    private int _boot;
-    private bool _off;
+    private SimulatedDirectoryEntries _root = new("");
+    private int _bootNumber;
+    private bool _isOff;
 
     /// <summary>The root directory. Get it again after a crash.</summary>
     public IStorageDirectory Root => new SimulatedDirectory(this, _root);
@@ -35,7 +35,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         get
         {
             lock (Gate)
-                return Used(_root);
+                return SumFileBytes(_root);
         }
     }
 
@@ -60,13 +60,13 @@ public sealed class SimulatedDisk(SplittableRandom random)
         get
         {
             lock (Gate)
-                return _off;
+                return _isOff;
         }
     }
 
     internal object Gate { get; } = new();
 
-    internal int Boot => _boot;
+    internal int BootNumber => _bootNumber;
 
     /// <summary>
     /// Simulates a power failure and a restart. Each unflushed sector and name is randomly lost or kept. Locks are released, and <see cref="Faults"/>
@@ -78,8 +78,8 @@ public sealed class SimulatedDisk(SplittableRandom random)
         {
             using List<int>.Enumerator choices = _root.DrawChoices((CrashStyle)random.Next(4), random).GetEnumerator();
             _root = _root.AfterCrash(choices);
-            _boot++;
-            _off = false;
+            _bootNumber++;
+            _isOff = false;
         }
     }
 
@@ -93,7 +93,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         lock (Gate)
         {
             _root.Release();
-            _boot++;
+            _bootNumber++;
         }
     }
 
@@ -138,7 +138,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         lock (Gate)
         {
             string[] parts = path.Split('/');
-            SimulatedNames directory = _root;
+            SimulatedDirectoryEntries directory = _root;
             foreach (string part in parts[..^1])
                 directory = Subdirectory(directory, part);
             directory.Create(parts[^1]);
@@ -173,7 +173,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     }
 
     /// <summary>Returns a copy of the disk with only the flushed data. This disk is unchanged.</summary>
-    internal SimulatedDisk Flushed() => AfterCrash(Enumerable.Repeat(0, int.MaxValue));
+    internal SimulatedDisk CopyFlushed() => AfterCrash(Enumerable.Repeat(0, int.MaxValue));
 
     /// <summary>Returns the number of possible crash outcomes for each unflushed item.</summary>
     internal int[] CrashChoices()
@@ -192,22 +192,22 @@ public sealed class SimulatedDisk(SplittableRandom random)
         }
     }
 
-    internal static SimulatedNames Subdirectory(SimulatedNames parent, string name)
+    internal static SimulatedDirectoryEntries Subdirectory(SimulatedDirectoryEntries parent, string name)
     {
-        if (!parent.Directories.TryGetValue(name, out SimulatedNames? directory))
-            parent.Directories.Add(name, directory = new SimulatedNames(parent.Join(name)));
+        if (!parent.Directories.TryGetValue(name, out SimulatedDirectoryEntries? directory))
+            parent.Directories.Add(name, directory = new SimulatedDirectoryEntries(parent.Join(name)));
         return directory;
     }
 
     /// <summary>Counts an operation and chooses its fault. It throws for the faults that need no further action.</summary>
     /// <returns>The fault that the caller must simulate. For a crash, the caller performs its part and then calls <see cref="PowerOff"/>.</returns>
-    internal DiskFault Begin(DiskOperationKind kind, string path, long offset, long length)
+    internal DiskFault BeginOperation(DiskOperationKind kind, string path, long offset, long length)
     {
         Count(kind, length);
         DiskOperation operation = new(kind, path, offset, length, kind == DiskOperationKind.Read ? 0 : Operations);
         DiskFault fault = Faults?.Invoke(operation) ?? DiskFault.None;
-        bool takesRoom = kind is DiskOperationKind.Write or DiskOperationKind.SetLength or DiskOperationKind.Create;
-        if (fault == DiskFault.Full && takesRoom)
+        bool needsSpace = kind is DiskOperationKind.Write or DiskOperationKind.SetLength or DiskOperationKind.Create;
+        if (fault == DiskFault.Full && needsSpace)
             throw new StorageFullException($"{path}: the simulated disk is full.");
         if (fault == DiskFault.FailAfter && kind != DiskOperationKind.Write)
             fault = DiskFault.Fail;
@@ -220,7 +220,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     internal void Reserve(SimulatedInode inode, long length)
     {
         long growth = length - inode.Length;
-        if (growth > 0 && CapacityBytes != long.MaxValue && Used(_root) + growth > CapacityBytes)
+        if (growth > 0 && CapacityBytes != long.MaxValue && SumFileBytes(_root) + growth > CapacityBytes)
             throw new StorageFullException($"The simulated disk of {CapacityBytes} bytes is full.");
     }
 
@@ -232,14 +232,14 @@ public sealed class SimulatedDisk(SplittableRandom random)
             case DiskFault.Lose:
                 break;
             case DiskFault.LoseNoticeably:
-                inode.HoldBack(offset, source);
+                inode.WithholdWrite(offset, source);
                 break;
             case DiskFault.Stray:
-                inode.Write(Sector(inode.Length), source);
+                inode.Write(RandomSectorOffset(inode.Length), source);
                 break;
             case DiskFault.StrayNoticeably:
-                inode.Write(Sector(offset), source);
-                inode.HoldBack(offset, source);
+                inode.Write(RandomSectorOffset(offset), source);
+                inode.WithholdWrite(offset, source);
                 break;
             default:
                 inode.Write(offset, source);
@@ -247,32 +247,32 @@ public sealed class SimulatedDisk(SplittableRandom random)
         }
     }
 
-    private long Sector(long before) =>
-        random.Next(Math.Max(1, before / SimulatedInode.SectorBytes)) * SimulatedInode.SectorBytes;
+    private long RandomSectorOffset(long limit) =>
+        random.Next(Math.Max(1, limit / SimulatedInode.SectorBytes)) * SimulatedInode.SectorBytes;
 
     internal void FailFlush(SimulatedInode inode) => inode.FailFlush(random);
 
     internal StorageFailedException PowerOff()
     {
-        _off = true;
-        return Dead();
+        _isOff = true;
+        return CrashedError();
     }
 
-    internal void ThrowIfDead(int boot)
+    internal void ThrowIfCrashed(int boot)
     {
-        if (_off || boot != _boot)
-            throw Dead();
+        if (_isOff || boot != _bootNumber)
+            throw CrashedError();
     }
 
-    private static StorageFailedException Dead() => new("The simulated machine has crashed.");
+    private static StorageFailedException CrashedError() => new("The simulated machine has crashed.");
 
-    private static long Used(SimulatedNames directory) =>
-        directory.Files.Values.Sum(file => file.Length) + directory.Directories.Values.Sum(Used);
+    private static long SumFileBytes(SimulatedDirectoryEntries directory) =>
+        directory.Files.Values.Sum(file => file.Length) + directory.Directories.Values.Sum(SumFileBytes);
 
-    private static void Collect(SimulatedNames directory, List<string> paths)
+    private static void Collect(SimulatedDirectoryEntries directory, List<string> paths)
     {
         paths.AddRange(directory.Files.Keys.Select(directory.Join));
-        foreach (SimulatedNames sub in directory.Directories.Values)
+        foreach (SimulatedDirectoryEntries sub in directory.Directories.Values)
             Collect(sub, paths);
     }
 
@@ -298,7 +298,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
         string[] parts = path.Split('/');
-        SimulatedNames? directory = _root;
+        SimulatedDirectoryEntries? directory = _root;
         foreach (string part in parts[..^1])
             directory = directory?.Directories.GetValueOrDefault(part);
         return directory is not null && directory.Files.TryGetValue(parts[^1], out SimulatedInode? inode)

@@ -9,7 +9,7 @@ internal sealed class SimulatedFile : IStorageFile
     private readonly SimulatedDisk _disk;
     private readonly string _path;
     private readonly SimulatedInode _inode;
-    private readonly int _boot;
+    private readonly int _bootNumber;
     private bool _failed;
     private bool _disposed;
 
@@ -18,7 +18,7 @@ internal sealed class SimulatedFile : IStorageFile
         _disk = disk;
         _path = path;
         _inode = inode;
-        _boot = disk.Boot;
+        _bootNumber = disk.BootNumber;
         Name = name;
         inode.OpenHandles++;
     }
@@ -40,7 +40,7 @@ internal sealed class SimulatedFile : IStorageFile
         lock (_disk.Gate)
         {
             ThrowIfUnusable();
-            if (_disk.Begin(DiskOperationKind.Read, _path, offset, destination.Length) == DiskFault.Crash)
+            if (_disk.BeginOperation(DiskOperationKind.Read, _path, offset, destination.Length) == DiskFault.Crash)
                 throw _disk.PowerOff();
             if (offset + destination.Length > _inode.Length)
                 throw new StorageCorruptException(Name, _inode.Length, $"the file ends before offset {offset + destination.Length}");
@@ -56,7 +56,7 @@ internal sealed class SimulatedFile : IStorageFile
         lock (_disk.Gate)
         {
             ThrowIfUnusable();
-            DiskFault fault = _disk.Begin(DiskOperationKind.Write, _path, offset, source.Length);
+            DiskFault fault = _disk.BeginOperation(DiskOperationKind.Write, _path, offset, source.Length);
             _disk.Reserve(_inode, offset + source.Length);
             _disk.Write(_inode, fault, offset, source);
             if (fault == DiskFault.Crash)
@@ -72,7 +72,7 @@ internal sealed class SimulatedFile : IStorageFile
         lock (_disk.Gate)
         {
             ThrowIfUnusable();
-            DiskFault fault = _disk.Begin(DiskOperationKind.SetLength, _path, length, 0);
+            DiskFault fault = _disk.BeginOperation(DiskOperationKind.SetLength, _path, length, 0);
             _disk.Reserve(_inode, length);
             _inode.SetLength(length);
             if (fault == DiskFault.Crash)
@@ -85,7 +85,7 @@ internal sealed class SimulatedFile : IStorageFile
         lock (_disk.Gate)
         {
             ThrowIfUnusable();
-            DiskFault fault = _disk.Begin(DiskOperationKind.Flush, _path, 0, 0);
+            DiskFault fault = _disk.BeginOperation(DiskOperationKind.Flush, _path, 0, 0);
             if (fault == DiskFault.Crash)
                 throw _disk.PowerOff();
             if (fault == DiskFault.Fail)
@@ -103,7 +103,7 @@ internal sealed class SimulatedFile : IStorageFile
     {
         lock (_disk.Gate)
         {
-            if (!_disposed && _boot == _disk.Boot)
+            if (!_disposed && _bootNumber == _disk.BootNumber)
                 _inode.OpenHandles--;
             _disposed = true;
         }
@@ -112,7 +112,7 @@ internal sealed class SimulatedFile : IStorageFile
     private void ThrowIfUnusable()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        _disk.ThrowIfDead(_boot);
+        _disk.ThrowIfCrashed(_bootNumber);
         if (_failed)
             throw new StorageFailedException($"A flush of {_path} failed, so the file can no longer be read or written.");
     }

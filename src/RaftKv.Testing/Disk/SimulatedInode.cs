@@ -12,20 +12,20 @@ internal sealed class SimulatedInode
     public const int SectorBytes = 512;
 
     private SparseBytes _visible = new();
-    private readonly SortedList<long, List<Version>> _pending = [];
+    private readonly SortedList<long, List<SectorVersion>> _pending = [];
     private readonly List<(long Sequence, long Length)> _pendingLengths = [];
     private readonly SparseBytes _durable = new();
     private readonly List<(long Offset, long Length)> _unreadable = [];
 
     // Buffers that a flush has freed are reused for later writes.
-    private readonly Stack<List<Version>> _spareLists = new();
+    private readonly Stack<List<SectorVersion>> _spareLists = new();
     private readonly Stack<byte[]> _spareSectors = new();
     private long _durableLength;
     private long _sequence;
 
     // An acknowledged write that is withheld. It is lost permanently once a later write is flushed, because only then is the gap detectable.
-    private (long Offset, byte[] Content)? _heldBack;
-    private bool _isFollowed;
+    private (long Offset, byte[] Content)? _withheldWrite;
+    private bool _hasLaterWrite;
     private bool _flushFailed;
 
     public SimulatedInode()
@@ -52,9 +52,9 @@ internal sealed class SimulatedInode
         if (source.IsEmpty)
             return;
         // Perform the withheld write if the file is being reused, as a write at an earlier offset shows. A write of zeros cannot reveal the gap.
-        if (_heldBack is { } lost && offset < lost.Offset)
-            Surrender();
-        _isFollowed |= _heldBack is not null && source.ContainsAnyExcept((byte)0);
+        if (_withheldWrite is { } withheld && offset < withheld.Offset)
+            ApplyWithheldWrite();
+        _hasLaterWrite |= _withheldWrite is not null && source.ContainsAnyExcept((byte)0);
         _visible.Write(offset, source);
         _sequence++;
         if (offset + source.Length > Length)
@@ -67,23 +67,23 @@ internal sealed class SimulatedInode
     }
 
     /// <summary>Withholds a write. It is lost permanently once a later write is flushed.</summary>
-    public void HoldBack(long offset, ReadOnlySpan<byte> source)
+    public void WithholdWrite(long offset, ReadOnlySpan<byte> source)
     {
-        Surrender();
-        (_heldBack, _isFollowed) = ((offset, source.ToArray()), false);
+        ApplyWithheldWrite();
+        (_withheldWrite, _hasLaterWrite) = ((offset, source.ToArray()), false);
         if (offset + source.Length > Length)
             SetLength(offset + source.Length);
     }
 
     /// <summary>Performs the withheld write after all, because its loss could not be detected.</summary>
-    public void Surrender()
+    public void ApplyWithheldWrite()
     {
-        if (_heldBack is not { } kept)
+        if (_withheldWrite is not { } withheld)
             return;
-        _heldBack = null;
-        Write(kept.Offset, kept.Content);
-        _durable.Write(kept.Offset, kept.Content);
-        _durableLength = Math.Max(_durableLength, kept.Offset + kept.Content.Length);
+        _withheldWrite = null;
+        Write(withheld.Offset, withheld.Content);
+        _durable.Write(withheld.Offset, withheld.Content);
+        _durableLength = Math.Max(_durableLength, withheld.Offset + withheld.Content.Length);
     }
 
     public void SetLength(long length)
@@ -105,13 +105,13 @@ internal sealed class SimulatedInode
 
     public void Flush()
     {
-        if (_isFollowed)
-            _heldBack = null;
+        if (_hasLaterWrite)
+            _withheldWrite = null;
         ApplyLengths(long.MaxValue);
         for (int i = 0; i < _pending.Count; i++)
             _durable.Write(_pending.GetKeyAtIndex(i) * SectorBytes, _pending.GetValueAtIndex(i)[^1].Content);
         _durable.Truncate(_durableLength);
-        Forget();
+        ClearPending();
     }
 
     /// <summary>
@@ -120,7 +120,7 @@ internal sealed class SimulatedInode
     /// </summary>
     public void FailFlush(SplittableRandom random)
     {
-        foreach ((long sector, List<Version> versions) in _pending)
+        foreach ((long sector, List<SectorVersion> versions) in _pending)
         {
             if (random.Chance(0.5))
                 _durable.Write(sector * SectorBytes, versions[^1].Content);
@@ -128,7 +128,7 @@ internal sealed class SimulatedInode
 
         if (random.Chance(0.5))
             ApplyLengths(long.MaxValue);
-        Forget();
+        ClearPending();
         _flushFailed = true;
     }
 
@@ -136,12 +136,12 @@ internal sealed class SimulatedInode
     public void Reopen()
     {
         OpenHandles = 0;
-        Surrender();
+        ApplyWithheldWrite();
         if (!_flushFailed)
             return;
         _visible = _durable.Clone();
         Length = _pendingLengths.Count > 0 ? _pendingLengths[^1].Length : _durableLength;
-        foreach ((long sector, List<Version> versions) in _pending)
+        foreach ((long sector, List<SectorVersion> versions) in _pending)
             _visible.Write(sector * SectorBytes, versions[^1].Content);
         _visible.Truncate(Length);
         _flushFailed = false;
@@ -158,25 +158,25 @@ internal sealed class SimulatedInode
     {
         SparseBytes content = _durable.Clone();
         long length = _durableLength;
-        foreach ((long _, long changed) in _pendingLengths.Take(Next(choices)))
+        foreach ((long _, long newLength) in _pendingLengths.Take(Next(choices)))
         {
-            if (changed < length)
-                content.Truncate(changed);
-            length = changed;
+            if (newLength < length)
+                content.Truncate(newLength);
+            length = newLength;
         }
 
-        foreach ((long sector, List<Version> versions) in _pending)
+        foreach ((long sector, List<SectorVersion> versions) in _pending)
         {
-            int kept = Next(choices);
-            if (kept > 0)
-                content.Write(sector * SectorBytes, versions[kept - 1].Content);
+            int keptVersions = Next(choices);
+            if (keptVersions > 0)
+                content.Write(sector * SectorBytes, versions[keptVersions - 1].Content);
         }
 
         // Apply the withheld write last, because the pending versions of its sectors lack its bytes. None of those versions was flushed.
-        if (_heldBack is { } held)
+        if (_withheldWrite is { } withheld)
         {
-            content.Write(held.Offset, held.Content);
-            length = Math.Max(length, held.Offset + held.Content.Length);
+            content.Write(withheld.Offset, withheld.Content);
+            length = Math.Max(length, withheld.Offset + withheld.Content.Length);
         }
         content.Truncate(length);
         return new SimulatedInode(content, length, _unreadable);
@@ -185,19 +185,19 @@ internal sealed class SimulatedInode
     /// <summary>Draws a random outcome for each of <see cref="CrashChoices"/>.</summary>
     public List<int> DrawChoices(CrashStyle style, SplittableRandom random)
     {
-        long cut = style switch
+        long cutoff = style switch
         {
             CrashStyle.LoseAll => 0,
             CrashStyle.KeepAll => long.MaxValue,
             _ => random.Next(_sequence + 1),
         };
-        long lengthCut = style == CrashStyle.Scatter ? random.Next(_sequence + 1) : cut;
-        List<int> choices = [_pendingLengths.Count(change => change.Sequence <= lengthCut)];
-        foreach (List<Version> versions in _pending.Values)
+        long lengthCutoff = style == CrashStyle.Scatter ? random.Next(_sequence + 1) : cutoff;
+        List<int> choices = [_pendingLengths.Count(change => change.Sequence <= lengthCutoff)];
+        foreach (List<SectorVersion> versions in _pending.Values)
         {
             choices.Add(style == CrashStyle.Scatter
                 ? random.Next(versions.Count + 1)
-                : versions.Count(v => v.Sequence < cut || (v.Sequence == cut && random.Chance(0.5))));
+                : versions.Count(v => v.Sequence < cutoff || (v.Sequence == cutoff && random.Chance(0.5))));
         }
 
         return choices;
@@ -221,9 +221,9 @@ internal sealed class SimulatedInode
     {
         FlipIn(_visible, offset, mask);
         FlipIn(_durable, offset, mask);
-        if (_pending.TryGetValue(offset / SectorBytes, out List<Version>? versions))
+        if (_pending.TryGetValue(offset / SectorBytes, out List<SectorVersion>? versions))
         {
-            foreach (Version version in versions)
+            foreach (SectorVersion version in versions)
                 version.Content[offset % SectorBytes] ^= mask;
         }
     }
@@ -236,10 +236,10 @@ internal sealed class SimulatedInode
 
     private static void FlipIn(SparseBytes bytes, long offset, byte mask)
     {
-        Span<byte> one = stackalloc byte[1];
-        bytes.Read(offset, one);
-        one[0] ^= mask;
-        bytes.Write(offset, one);
+        Span<byte> buffer = stackalloc byte[1];
+        bytes.Read(offset, buffer);
+        buffer[0] ^= mask;
+        bytes.Write(offset, buffer);
     }
 
     private void RememberSectors(long first, long last)
@@ -249,9 +249,9 @@ internal sealed class SimulatedInode
             if (!_spareSectors.TryPop(out byte[]? content))
                 content = new byte[SectorBytes];
             _visible.Read(sector * SectorBytes, content);
-            if (!_pending.TryGetValue(sector, out List<Version>? versions))
-                _pending.Add(sector, versions = _spareLists.TryPop(out List<Version>? spare) ? spare : []);
-            versions.Add(new Version(_sequence, content));
+            if (!_pending.TryGetValue(sector, out List<SectorVersion>? versions))
+                _pending.Add(sector, versions = _spareLists.TryPop(out List<SectorVersion>? spare) ? spare : []);
+            versions.Add(new SectorVersion(_sequence, content));
         }
     }
 
@@ -267,11 +267,11 @@ internal sealed class SimulatedInode
         }
     }
 
-    private void Forget()
+    private void ClearPending()
     {
-        foreach (List<Version> versions in _pending.Values)
+        foreach (List<SectorVersion> versions in _pending.Values)
         {
-            foreach (Version version in versions)
+            foreach (SectorVersion version in versions)
                 _spareSectors.Push(version.Content);
             versions.Clear();
             _spareLists.Push(versions);
@@ -280,7 +280,7 @@ internal sealed class SimulatedInode
         _pendingLengths.Clear();
     }
 
-    private readonly record struct Version(long Sequence, byte[] Content);
+    private readonly record struct SectorVersion(long Sequence, byte[] Content);
 }
 
 /// <summary>Which of the unflushed writes a crash keeps.</summary>

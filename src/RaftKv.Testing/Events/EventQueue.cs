@@ -13,15 +13,15 @@ internal sealed class EventQueue
 
     public int Count { get; private set; }
 
-    public void After(long micros, Action happening)
+    public void After(long micros, Action action)
     {
         if (Count == _heap.Length)
             Array.Resize(ref _heap, Count * 2);
-        Entry entry = new(NowMicros + micros, _sequence++, happening);
-        int at = Count++;
-        for (int parent; at > 0 && entry.IsBefore(_heap[parent = (at - 1) / Branches]); at = parent)
-            _heap[at] = _heap[parent];
-        _heap[at] = entry;
+        Entry entry = new(NowMicros + micros, _sequence++, action);
+        int index = Count++;
+        for (int parent; index > 0 && entry.IsBefore(_heap[parent = (index - 1) / Branches]); index = parent)
+            _heap[index] = _heap[parent];
+        _heap[index] = entry;
     }
 
     /// <summary>Advances the time to the next event and runs it. Returns false if there is none.</summary>
@@ -33,35 +33,35 @@ internal sealed class EventQueue
         Entry last = _heap[--Count];
         _heap[Count] = default;
         if (Count > 0)
-            Sink(last);
+            SiftDown(last);
         NowMicros = next.Micros;
-        next.Happening();
+        next.Callback();
         return true;
     }
 
-    private void Sink(Entry entry)
+    private void SiftDown(Entry entry)
     {
-        int at = 0;
-        while ((at * Branches) + 1 is var child && child < Count)
+        int index = 0;
+        while ((index * Branches) + 1 is var child && child < Count)
         {
-            int least = child;
+            int smallest = child;
             for (int other = child + 1; other < Math.Min(child + Branches, Count); other++)
             {
-                if (_heap[other].IsBefore(_heap[least]))
-                    least = other;
+                if (_heap[other].IsBefore(_heap[smallest]))
+                    smallest = other;
             }
-            if (!_heap[least].IsBefore(entry))
+            if (!_heap[smallest].IsBefore(entry))
                 break;
-            _heap[at] = _heap[least];
-            at = least;
+            _heap[index] = _heap[smallest];
+            index = smallest;
         }
-        _heap[at] = entry;
+        _heap[index] = entry;
     }
 
-    private readonly struct Entry(long micros, long sequence, Action happening)
+    private readonly struct Entry(long micros, long sequence, Action action)
     {
         public readonly long Micros = micros;
-        public readonly Action Happening = happening;
+        public readonly Action Callback = action;
         private readonly long _sequence = sequence;
 
         public bool IsBefore(in Entry other) => Micros < other.Micros || (Micros == other.Micros && _sequence < other._sequence);

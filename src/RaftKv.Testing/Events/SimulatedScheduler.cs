@@ -7,7 +7,7 @@ namespace RaftKv.Testing.World;
 internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
 {
     // .NET treats an instance of the base class as no context, so continuations run inline. A subclass would send them to the real thread pool.
-    private static readonly SynchronizationContext _entered = new();
+    private static readonly SynchronizationContext _enteredContext = new();
 
     // The same on every machine, so that a seed runs the same way everywhere.
     public override int Processors => 2;
@@ -15,9 +15,9 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
     public override long TimestampFrequency => 1_000_000;
 
     /// <summary>Whether the calling code is inside <see cref="Scheduler.Enter"/>, where production runs no application code.</summary>
-    public static bool IsEntered => SynchronizationContext.Current == _entered;
+    public static bool IsEntered => SynchronizationContext.Current == _enteredContext;
 
-    protected override SynchronizationContext Context => _entered;
+    protected override SynchronizationContext Context => _enteredContext;
 
     protected SplittableRandom Random => random;
 
@@ -28,7 +28,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
         return timer;
     }
 
-    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed) =>
+    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) =>
         throw new NotSupportedException("This scheduler cannot create executors. Use the scheduler of a simulated member's process.");
 
     public override async Task RunAsync(Func<Task> job)
@@ -49,15 +49,15 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
     private sealed class Timer(SimulatedScheduler clock, Action callback) : ITimer
     {
         private TimeSpan _period;
-        private long _setting;
+        private long _generation;
         private bool _isDisposed;
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
             _period = period;
-            _setting++;
+            _generation++;
             if (dueTime != Timeout.InfiniteTimeSpan)
-                Plan(dueTime, _setting);
+                Schedule(dueTime, _generation);
             return !_isDisposed;
         }
 
@@ -69,12 +69,12 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
             return ValueTask.CompletedTask;
         }
 
-        private void Plan(TimeSpan dueTime, long setting) => clock.After(dueTime, () =>
+        private void Schedule(TimeSpan dueTime, long generation) => clock.After(dueTime, () =>
         {
-            if (_isDisposed || _setting != setting)
+            if (_isDisposed || _generation != generation)
                 return;
             if (_period > TimeSpan.Zero)
-                Plan(_period, setting);
+                Schedule(_period, generation);
             callback();
         });
     }

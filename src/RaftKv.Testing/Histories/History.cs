@@ -7,7 +7,7 @@ public sealed class History
 {
     private readonly List<HistoryEvent> _events = [];
     private readonly List<HistoryCall> _calls = [];
-    private readonly Dictionary<string, HistoryCall> _open = [];
+    private readonly Dictionary<string, HistoryCall> _openCalls = [];
     private RevisionLog? _revisions;
 
     /// <summary>The events in order.</summary>
@@ -31,23 +31,23 @@ public sealed class History
         {
             case CallStarted started:
                 HistoryCall call = new(started.Actor, started.Call, _events.Count);
-                if (!_open.TryAdd(started.Actor, call))
+                if (!_openCalls.TryAdd(started.Actor, call))
                     throw new FormatException($"Client {started.Actor} started a call while its previous call was still in flight.");
                 _calls.Add(call);
                 break;
-            case CallAnswered answered:
-                HistoryCall known = End(answered.Actor);
-                (known.Fate, known.Answer, known.Ended) = (CallFate.Answered, answered.Answer, _events.Count);
+            case CallAnswered responded:
+                HistoryCall completedCall = EndCall(responded.Actor);
+                (completedCall.Fate, completedCall.Answer, completedCall.Ended) = (CallFate.Answered, responded.Answer, _events.Count);
                 break;
             case CallFailed { MayHaveHappened: false } failed:
-                HistoryCall refused = End(failed.Actor);
-                (refused.Fate, refused.Ended) = (CallFate.Failed, _events.Count);
+                HistoryCall failedCall = EndCall(failed.Actor);
+                (failedCall.Fate, failedCall.Ended) = (CallFate.Failed, _events.Count);
                 break;
             case CallFailed unknown:
-                End(unknown.Actor);
+                EndCall(unknown.Actor);
                 break;
             case CallMisled misled:
-                HistoryCall first = End(misled.Actor);
+                HistoryCall first = EndCall(misled.Actor);
                 _calls.Insert(_calls.IndexOf(first) + 1, new HistoryCall($"{first.Client} again", first.Call, first.Started));
                 break;
             default:
@@ -56,8 +56,8 @@ public sealed class History
         _events.Add(happened);
     }
 
-    private HistoryCall End(string client) =>
-        _open.Remove(client, out HistoryCall? call)
+    private HistoryCall EndCall(string client) =>
+        _openCalls.Remove(client, out HistoryCall? call)
             ? call
             : throw new FormatException($"Client {client} received a response, but has no call in flight.");
 }

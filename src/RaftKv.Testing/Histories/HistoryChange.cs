@@ -10,15 +10,15 @@ public sealed record HistoryChange(long Revision, string Key, string? Value)
 {
     /// <inheritdoc/>
     public override string ToString() => Value is null
-        ? $"{Revision}:del:{Token.Write(Key)}"
-        : $"{Revision}:put:{Token.Write(Key)}:{Token.Write(Value)}";
+        ? $"{Revision}:del:{HistoryToken.Write(Key)}"
+        : $"{Revision}:put:{HistoryToken.Write(Key)}:{HistoryToken.Write(Value)}";
 
     internal static HistoryChange Parse(string word) => word.Split(':') switch
     {
-        [var revision, "put", var key, var value] => new HistoryChange(Number(revision), Token.Key(key), Token.Key(value)),
-        [var revision, "del", var key] => new HistoryChange(Number(revision), Token.Key(key), null),
+        [var revision, "put", var key, var value] => new HistoryChange(ParseNumber(revision), HistoryToken.Key(key), HistoryToken.Key(value)),
+        [var revision, "del", var key] => new HistoryChange(ParseNumber(revision), HistoryToken.Key(key), null),
         _ => throw new FormatException($"'{word}' is not a valid change. Expected revision:put:key:value or revision:del:key."),
     };
 
-    private static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+    private static long ParseNumber(string text) => long.Parse(text, CultureInfo.InvariantCulture);
 }

@@ -20,8 +20,8 @@ public static class HistoryFile
         ArgumentNullException.ThrowIfNull(history);
         ArgumentNullException.ThrowIfNull(writer);
         writer.Write($"{Header}\n");
-        foreach (HistoryEvent happened in history.Events)
-            writer.Write($"{happened}\n");
+        foreach (HistoryEvent historyEvent in history.Events)
+            writer.Write($"{historyEvent}\n");
     }
 
     /// <summary>Reads a history.</summary>
@@ -31,12 +31,12 @@ public static class HistoryFile
         ArgumentNullException.ThrowIfNull(text);
         History history = new();
         string[] lines = text.Split('\n');
-        int first = Array.FindIndex(lines, line => !IsRemark(line));
+        int first = Array.FindIndex(lines, line => !IsBlankOrComment(line));
         if (first < 0 || lines[first].Trim() != Header)
             throw new FormatException($"A history file must begin with the line '{Header}'.");
         for (int i = first + 1; i < lines.Length; i++)
         {
-            if (IsRemark(lines[i]))
+            if (IsBlankOrComment(lines[i]))
                 continue;
             try
             {
@@ -50,7 +50,7 @@ public static class HistoryFile
         return history;
     }
 
-    private static bool IsRemark(string line) => line.AsSpan().Trim() is [] or ['#', ..];
+    private static bool IsBlankOrComment(string line) => line.AsSpan().Trim() is [] or ['#', ..];
 
     private static HistoryEvent Parse(string line)
     {
@@ -66,17 +66,17 @@ public static class HistoryFile
             ("failed", []) => new CallFailed(at, parts[1], mayHaveHappened: false),
             ("unknown", []) => new CallFailed(at, parts[1], mayHaveHappened: true),
             ("misled", []) => new CallMisled(at, parts[1]),
-            ("watch", [var from]) => new WatchStarted(at, parts[1], Number(from)),
+            ("watch", [var from]) => new WatchStarted(at, parts[1], ParseNumber(from)),
             ("batch", [var through, ..]) => new WatchDelivered(
-                at, parts[1], Number(through), [.. words[1..].Select(HistoryChange.Parse)]),
-            ("compacted", [var revision]) => new WatchRefused(at, parts[1], Number(revision)),
+                at, parts[1], ParseNumber(through), [.. words[1..].Select(HistoryChange.Parse)]),
+            ("compacted", [var revision]) => new WatchRefused(at, parts[1], ParseNumber(revision)),
             ("state", [var revision, var hash, var pairs]) =>
-                new MemberState(at, parts[1], Number(revision), Hash(hash), StoreAnswer.Pairs(pairs)),
+                new MemberState(at, parts[1], ParseNumber(revision), ParseHash(hash), StoreAnswer.Pairs(pairs)),
             _ => throw new FormatException($"'{parts[2]}' with {words.Length} words is not a valid history event."),
         };
     }
 
-    private static uint Hash(string text) => uint.Parse(text, NumberStyles.HexNumber, CultureInfo.InvariantCulture);
+    private static uint ParseHash(string text) => uint.Parse(text, NumberStyles.HexNumber, CultureInfo.InvariantCulture);
 
-    private static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+    private static long ParseNumber(string text) => long.Parse(text, CultureInfo.InvariantCulture);
 }

@@ -23,7 +23,7 @@ public sealed class RevisionLog
             _revisions = new DeliveredRevision?[delivered.Max(batch => batch.Changes.Max(change => change.Revision)) - _lowest + 1];
         }
         foreach (WatchDelivered batch in delivered)
-            Take(batch);
+            AddBatch(batch);
         Last = Math.Max(1, _lowest + _revisions.Length - 1);
         First = Last;
         while (this[First - 1] is not null)
@@ -44,23 +44,23 @@ public sealed class RevisionLog
     {
         get
         {
-            long place = revision - _lowest;
-            return place >= 0 && place < _revisions.Length && _revisions[place] is { } told ? (told.First.Actor, told.Changes) : null;
+            long index = revision - _lowest;
+            return index >= 0 && index < _revisions.Length && _revisions[index] is { } entry ? (entry.First.Actor, entry.Changes) : null;
         }
     }
 
     /// <summary>Every change, ascending by revision.</summary>
-    public IEnumerable<HistoryChange> Changes => _revisions.OfType<DeliveredRevision>().SelectMany(told => told.Changes);
+    public IEnumerable<HistoryChange> Changes => _revisions.OfType<DeliveredRevision>().SelectMany(entry => entry.Changes);
 
     // Keep all changes from the first batch that delivers a revision, and ignore later batches.
-    private void Take(WatchDelivered batch)
+    private void AddBatch(WatchDelivered batch)
     {
         foreach (HistoryChange change in batch.Changes)
         {
-            ref DeliveredRevision? told = ref _revisions[change.Revision - _lowest];
-            told ??= new DeliveredRevision(batch);
-            if (told.First == batch)
-                told.Changes.Add(change);
+            ref DeliveredRevision? entry = ref _revisions[change.Revision - _lowest];
+            entry ??= new DeliveredRevision(batch);
+            if (entry.First == batch)
+                entry.Changes.Add(change);
         }
     }
 

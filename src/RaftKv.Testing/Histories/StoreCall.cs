@@ -61,22 +61,22 @@ public sealed class StoreCall
             words = words[1..];
         if (words is not ["txn", ..])
             return new StoreCall { Then = [StoreStep.Parse(words)], IsStale = isStale, AtRevision = atRevision };
-        int question = words.IndexOf("?");
+        int questionMark = words.IndexOf("?");
         int colon = words.IndexOf(":");
-        if (question < 0 || colon < question)
+        if (questionMark < 0 || colon < questionMark)
             throw new FormatException($"'{text}' is not a valid transaction. Expected 'conditions ? then-steps : else-steps'.");
         return new StoreCall
         {
             IsTransaction = true,
             IsStale = isStale,
             AtRevision = atRevision,
-            Guards = [.. words[1..question].ToArray().Select(StoreGuard.Parse)],
-            Then = Branch(words[(question + 1)..colon]),
-            Else = Branch(words[(colon + 1)..]),
+            Guards = [.. words[1..questionMark].ToArray().Select(StoreGuard.Parse)],
+            Then = ParseBranch(words[(questionMark + 1)..colon]),
+            Else = ParseBranch(words[(colon + 1)..]),
         };
     }
 
-    private static List<StoreStep> Branch(ReadOnlySpan<string> words)
+    private static List<StoreStep> ParseBranch(ReadOnlySpan<string> words)
     {
         List<StoreStep> steps = [];
         while (!words.IsEmpty)

@@ -16,19 +16,19 @@ public static class LogStoreConformance
     // Each case returns false if the harness could not simulate everything that the case needs.
     private static readonly SortedList<string, Func<ModelComparison, LogStoreHarness, bool>> Cases = new(StringComparer.Ordinal)
     {
-        ["A_group_has_the_last_hard_state_or_none"] = Plain(HardStates),
-        ["Entries_of_all_sizes_are_read_as_they_were_appended"] = Plain(Sizes),
-        ["Any_range_is_read_and_a_reader_may_stop_early"] = Plain(Ranges),
-        ["Groups_are_kept_apart"] = Plain(Apart),
-        ["Truncated_entries_are_replaced"] = Plain(Truncation),
-        ["A_log_goes_on_after_what_was_released_also_beyond_its_end"] = Plain(Releases),
-        ["Changes_of_one_flush_take_effect_in_their_order"] = Plain(Order),
-        ["Calls_may_come_from_one_thread_after_another"] = Plain(Threads),
-        ["Disposing_keeps_what_was_flushed_and_drops_the_rest"] = Plain(trial => Unflushed(trial, trial.Reopen)),
-        ["What_was_flushed_survives_a_power_cut"] = WithPowerCuts(Durability),
-        ["What_was_not_flushed_is_gone_after_a_power_cut"] = WithPowerCuts(trial => Unflushed(trial, trial.Crash)),
-        ["A_power_cut_within_a_flush_leaves_all_of_it_or_nothing"] = (trial, _) => Atomicity(trial),
-        ["Random_changes_and_power_cuts_leave_what_was_flushed"] = WithPowerCuts(Mixture),
+        ["A_group_has_the_last_hard_state_or_none"] = WithoutPowerCuts(TestHardStates),
+        ["Entries_of_all_sizes_are_read_as_they_were_appended"] = WithoutPowerCuts(TestEntrySizes),
+        ["Any_range_is_read_and_a_reader_may_stop_early"] = WithoutPowerCuts(TestRangeReads),
+        ["Groups_are_kept_apart"] = WithoutPowerCuts(TestGroupIsolation),
+        ["Truncated_entries_are_replaced"] = WithoutPowerCuts(TestTruncation),
+        ["A_log_goes_on_after_what_was_released_also_beyond_its_end"] = WithoutPowerCuts(TestRelease),
+        ["Changes_of_one_flush_take_effect_in_their_order"] = WithoutPowerCuts(TestChangeOrder),
+        ["Calls_may_come_from_one_thread_after_another"] = WithoutPowerCuts(TestThreadHandoff),
+        ["Disposing_keeps_what_was_flushed_and_drops_the_rest"] = WithoutPowerCuts(model => TestUnflushed(model, model.Reopen)),
+        ["What_was_flushed_survives_a_power_cut"] = WithPowerCuts(TestDurability),
+        ["What_was_not_flushed_is_gone_after_a_power_cut"] = WithPowerCuts(model => TestUnflushed(model, model.Crash)),
+        ["A_power_cut_within_a_flush_leaves_all_of_it_or_nothing"] = (model, _) => TestAtomicity(model),
+        ["Random_changes_and_power_cuts_leave_what_was_flushed"] = WithPowerCuts(TestRandomChanges),
     };
 
     /// <summary>The names of the test cases.</summary>
@@ -51,8 +51,8 @@ public static class LogStoreConformance
                 throw new ArgumentException($"There is no case {name}; use one of {nameof(Names)}.", nameof(name));
             try
             {
-                using ModelComparison trial = new(harness);
-                return run(trial, harness);
+                using ModelComparison model = new(harness);
+                return run(model, harness);
             }
             catch (Exception e) when (e is not LogStoreFaultException)
             {
@@ -61,120 +61,121 @@ public static class LogStoreConformance
         }
     }
 
-    private static Func<ModelComparison, LogStoreHarness, bool> Plain(Action<ModelComparison> run) => (trial, _) =>
+    private static Func<ModelComparison, LogStoreHarness, bool> WithoutPowerCuts(Action<ModelComparison> run) => (model, _) =>
     {
-        run(trial);
+        run(model);
         return true;
     };
 
     private static Func<ModelComparison, LogStoreHarness, bool> WithPowerCuts(Action<ModelComparison> run) =>
-        (trial, harness) => Plain(run)(trial, harness) && harness.CutsPower;
+        (model, harness) => WithoutPowerCuts(run)(model, harness) && harness.CutsPower;
 
-    private static void HardStates(ModelComparison trial)
+    private static void TestHardStates(ModelComparison model)
     {
-        if (Groups.Any(group => trial.Store.ReadHardState(group) is not null))
+        if (Groups.Any(group => model.Store.ReadHardState(group) is not null))
             throw new LogStoreFaultException("The log store returned a hard state although none was written; it must return null.", null);
-        trial.Flush();
+        model.Flush();
         foreach (int bytes in (int[])[80, 1, 200_000, 79])
         {
-            trial.WriteHardState(0, bytes);
-            trial.FlushAndCompare();
+            model.WriteHardState(0, bytes);
+            model.FlushAndCompare();
         }
-        trial.Reopen();
+        model.Reopen();
     }
 
-    private static void Sizes(ModelComparison trial)
+    private static void TestEntrySizes(ModelComparison model)
     {
         foreach (int bytes in (int[])[1, 13, 4096, 70_000, 3_000_000, 13])
-            trial.Append(0, 1, bytes);
-        trial.FlushAndCompare();
+            model.Append(0, 1, bytes);
+        model.FlushAndCompare();
         // Compare again. The first comparison overwrote the returned arrays, which detects a store that shares its buffers.
-        trial.FlushAndCompare();
-        trial.Reopen();
+        model.FlushAndCompare();
+        model.Reopen();
     }
 
-    private static void Ranges(ModelComparison trial)
+    private static void TestRangeReads(ModelComparison model)
     {
         // These ranges of indexes detect a store that sorts indexes as text or as little-endian bytes.
-        trial.Append(0, 1100, 20);
-        trial.Flush();
+        model.Append(0, 1100, 20);
+        model.Flush();
         foreach ((long first, long last) in ((long, long)[])[(1, 1), (1100, 1100), (8, 12), (250, 260), (2, 1099)])
         {
-            trial.CompareRange(0, first, last);
-            trial.CompareRange(0, first, last, taken: 1);
-            trial.Append(0, 1);
-            trial.Flush();
+            model.CompareRange(0, first, last);
+            model.CompareRange(0, first, last, readLimit: 1);
+            model.Append(0, 1);
+            model.Flush();
         }
     }
 
-    private static void Apart(ModelComparison trial)
+    private static void TestGroupIsolation(ModelComparison model)
     {
         foreach (long group in Groups)
         {
-            trial.Append(group, 10);
-            trial.WriteHardState(group);
+            model.Append(group, 10);
+            model.WriteHardState(group);
         }
-        trial.FlushAndCompare();
+        model.FlushAndCompare();
         foreach (long group in Groups)
         {
-            trial.Truncate(group, 8);
-            trial.Release(group, 2);
-            trial.FlushAndCompare();
+            model.Truncate(group, 8);
+            model.Release(group, 2);
+            model.FlushAndCompare();
         }
-        trial.Reopen();
+        model.Reopen();
     }
 
-    private static void Truncation(ModelComparison trial)
+    private static void TestTruncation(ModelComparison model)
     {
-        trial.Append(0, 20);
-        trial.Flush();
+        model.Append(0, 20);
+        model.Flush();
         foreach (long first in (long[])[20, 11, 1])
         {
-            trial.Truncate(0, first);
-            trial.Append(0, 1);
-            trial.FlushAndCompare();
-            trial.Reopen();
-            trial.Append(0, 3);
-            trial.FlushAndCompare();
+            model.Truncate(0, first);
+            model.Append(0, 1);
+            model.FlushAndCompare();
+            model.Reopen();
+            model.Append(0, 3);
+            model.FlushAndCompare();
         }
     }
 
-    private static void Releases(ModelComparison trial)
+    private static void TestRelease(ModelComparison model)
     {
-        trial.Append(0, 20);
-        trial.Flush();
+        model.Append(0, 20);
+        model.Flush();
         foreach (long last in (long[])[1, 10, 26, 1000, 1L << 40])
         {
-            trial.Release(0, last);
-            trial.FlushAndCompare();
-            trial.Reopen();
-            trial.Append(0, 3);
-            trial.FlushAndCompare();
+            model.Release(0, last);
+            model.FlushAndCompare();
+            model.Reopen();
+            model.Append(0, 3);
+            model.FlushAndCompare();
         }
-        trial.AppendAt(1, 500);
-        trial.Release(2, 70);
-        trial.Append(2, 1);
-        trial.Flush();
-        trial.Reopen();
+        model.AppendAt(1, 500);
+        model.Release(2, 70);
+        model.Append(2, 1);
+        model.Flush();
+        model.Reopen();
     }
 
-    private static void Order(ModelComparison trial)
+    private static void TestChangeOrder(ModelComparison model)
     {
-        trial.Append(0, 10);
-        trial.WriteHardState(0);
-        trial.Truncate(0, 6);
-        trial.Append(0, 2);
-        trial.Release(0, 3);
-        trial.WriteHardState(0);
-        trial.Truncate(0, 7);
-        trial.Append(0, 5);
-        trial.FlushAndCompare();
-        trial.Reopen();
+        model.Append(0, 10);
+        model.WriteHardState(0);
+        model.Truncate(0, 6);
+        model.Append(0, 2);
+        model.Release(0, 3);
+        model.WriteHardState(0);
+        model.Truncate(0, 7);
+        model.Append(0, 5);
+        model.FlushAndCompare();
+        model.Reopen();
     }
 
-    private static void Threads(ModelComparison trial)
+    private static void TestThreadHandoff(ModelComparison model)
     {
-        foreach (Action step in (Action[])[() => Change(trial), trial.FlushAndCompare, () => Change(trial), trial.FlushAndCompare, trial.Reopen])
+        foreach (Action step in (Action[])[() => ReplaceLastEntry(model), model.FlushAndCompare, () =>
+            ReplaceLastEntry(model), model.FlushAndCompare, model.Reopen])
         {
             ExceptionDispatchInfo? failure = null;
             Thread thread = new(() =>
@@ -195,102 +196,102 @@ public static class LogStoreConformance
     }
 
     // Each kind is tested alone. For example, a vote is written without entries, and must be just as durable.
-    private static Action[] EachKindOfChange(ModelComparison trial) =>
+    private static Action[] EachKindOfChange(ModelComparison model) =>
     [
-        () => trial.Append(0, 4),
-        () => trial.WriteHardState(0),
-        () => trial.Truncate(0, trial.Last(0)),
-        () => trial.Release(0, trial.First(0)),
-        () => Change(trial),
-        () => trial.Append(0, 3, 1_000_000),
+        () => model.Append(0, 4),
+        () => model.WriteHardState(0),
+        () => model.Truncate(0, model.Last(0)),
+        () => model.Release(0, model.First(0)),
+        () => ReplaceLastEntry(model),
+        () => model.Append(0, 3, 1_000_000),
     ];
 
-    private static void Durability(ModelComparison trial)
+    private static void TestDurability(ModelComparison model)
     {
         for (int round = 0; round < 2; round++)
         {
-            foreach (Action change in EachKindOfChange(trial))
+            foreach (Action change in EachKindOfChange(model))
             {
                 change();
-                trial.Flush();
+                model.Flush();
                 // Flush again, because some stores are durable only on their first flush.
-                trial.Append(1, round);
-                trial.Flush();
-                trial.Crash();
+                model.Append(1, round);
+                model.Flush();
+                model.Crash();
             }
         }
     }
 
-    private static void Unflushed(ModelComparison trial, Action end)
+    private static void TestUnflushed(ModelComparison model, Action restart)
     {
-        foreach (Action change in EachKindOfChange(trial))
+        foreach (Action change in EachKindOfChange(model))
         {
-            Change(trial);
-            trial.Flush();
+            ReplaceLastEntry(model);
+            model.Flush();
             change();
-            end();
+            restart();
         }
-        Change(trial);
-        trial.FlushAndCompare();
+        ReplaceLastEntry(model);
+        model.FlushAndCompare();
     }
 
-    private static bool Atomicity(ModelComparison trial)
+    private static bool TestAtomicity(ModelComparison model)
     {
         bool wasStopped = false;
         for (int round = 0; round < 8 && (round == 0 || wasStopped); round++)
         {
-            bool goesOn = true;
-            for (int step = 0; goesOn && step < StepsMax; step++)
+            bool hasMoreSteps = true;
+            for (int step = 0; hasMoreSteps && step < StepsMax; step++)
             {
-                Change(trial);
-                wasStopped |= goesOn = trial.CrashInFlush(step);
+                ReplaceLastEntry(model);
+                wasStopped |= hasMoreSteps = model.CrashInFlush(step);
             }
         }
         return wasStopped;
     }
 
-    private static void Mixture(ModelComparison trial)
+    private static void TestRandomChanges(ModelComparison model)
     {
         for (int round = 0; round < 120; round++)
         {
-            for (int changes = trial.Random.Range(1, 5); changes > 0; changes--)
-                ChangeAtRandom(trial, Groups[trial.Random.Next(3)]);
-            int way = trial.Random.Next(12);
-            if (way > 1)
-                trial.FlushAndCompare();
-            if (way is 0 or 2)
-                trial.Crash();
-            else if (way is 1 or 3)
-                trial.Reopen();
+            for (int changes = model.Random.Range(1, 5); changes > 0; changes--)
+                ChangeAtRandom(model, Groups[model.Random.Next(3)]);
+            int choice = model.Random.Next(12);
+            if (choice > 1)
+                model.FlushAndCompare();
+            if (choice is 0 or 2)
+                model.Crash();
+            else if (choice is 1 or 3)
+                model.Reopen();
         }
     }
 
     // The changes that a follower makes when a new leader replaces its last entry.
-    private static void Change(ModelComparison trial)
+    private static void ReplaceLastEntry(ModelComparison model)
     {
-        if (trial.Last(0) >= trial.First(0))
-            trial.Truncate(0, trial.Last(0));
-        trial.Append(0, 5, 700);
-        trial.WriteHardState(0);
-        trial.WriteHardState(1);
+        if (model.Last(0) >= model.First(0))
+            model.Truncate(0, model.Last(0));
+        model.Append(0, 5, 700);
+        model.WriteHardState(0);
+        model.WriteHardState(1);
     }
 
-    private static void ChangeAtRandom(ModelComparison trial, long group)
+    private static void ChangeAtRandom(ModelComparison model, long group)
     {
-        (long first, long count) = (trial.First(group), trial.Last(group) + 1 - trial.First(group));
-        switch (trial.Random.Next(8))
+        (long first, long count) = (model.First(group), model.Last(group) + 1 - model.First(group));
+        switch (model.Random.Next(8))
         {
             case 0 when count > 0:
-                trial.Truncate(group, first + trial.Random.Next(count));
+                model.Truncate(group, first + model.Random.Next(count));
                 break;
             case 1:
-                trial.Release(group, first + trial.Random.Next(count + 2));
+                model.Release(group, first + model.Random.Next(count + 2));
                 break;
             case 2 or 3:
-                trial.WriteHardState(group, trial.Random.Range(1, 300));
+                model.WriteHardState(group, model.Random.Range(1, 300));
                 break;
             default:
-                trial.Append(group, trial.Random.Range(1, 6), trial.Random.Range(1, 3000));
+                model.Append(group, model.Random.Range(1, 6), model.Random.Range(1, 3000));
                 break;
         }
     }

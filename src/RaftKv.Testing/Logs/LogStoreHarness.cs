@@ -22,7 +22,7 @@ public abstract class LogStoreHarness : IDisposable
     public static LogStoreHarness OnFiles(Func<string, ILogStore> open, string? parent = null)
     {
         ArgumentNullException.ThrowIfNull(open);
-        return new FileHarness(open, parent ?? Path.GetTempPath());
+        return new FileLogStoreHarness(open, parent ?? Path.GetTempPath());
     }
 
     /// <summary>
@@ -33,7 +33,7 @@ public abstract class LogStoreHarness : IDisposable
     public static LogStoreHarness OnSimulatedDisk(Func<IStorageDirectory, ILogStore> open)
     {
         ArgumentNullException.ThrowIfNull(open);
-        return new SimulatedHarness(open);
+        return new SimulatedLogStoreHarness(open);
     }
 
     /// <summary>Opens the store on the data that the previous instance left. That instance has been disposed.</summary>

@@ -15,9 +15,9 @@ internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
 
     public ILogStore Store => _store ??= harness.Open();
 
-    public long First(long group) => Of(group).First;
+    public long First(long group) => GetGroup(group).First;
 
-    public long Last(long group) => Of(group).Last;
+    public long Last(long group) => GetGroup(group).Last;
 
     public void Append(long group, int count, int bytes = 100)
     {
@@ -27,26 +27,26 @@ internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
 
     public void AppendAt(long group, long index, int bytes = 100)
     {
-        Group before = Of(group);
-        byte[] entry = Lend(bytes, lent => Store.Append(group, index, lent));
+        Group before = GetGroup(group);
+        byte[] entry = WithReusedBuffer(bytes, buffer => Store.Append(group, index, buffer));
         Set(group, before with { First = before.Entries.IsEmpty ? index : before.First, Entries = before.Entries.Add(entry) });
     }
 
     public void Truncate(long group, long first)
     {
         Store.Truncate(group, first);
-        Set(group, Of(group) with { Entries = Of(group).Entries.GetRange(0, (int)(first - First(group))) });
+        Set(group, GetGroup(group) with { Entries = GetGroup(group).Entries.GetRange(0, (int)(first - First(group))) });
     }
 
     public void Release(long group, long last)
     {
         Store.Release(group, last);
         int released = (int)(Math.Min(last, Last(group)) + 1 - First(group));
-        Set(group, Of(group) with { First = last + 1, Entries = Of(group).Entries.RemoveRange(0, released) });
+        Set(group, GetGroup(group) with { First = last + 1, Entries = GetGroup(group).Entries.RemoveRange(0, released) });
     }
 
     public void WriteHardState(long group, int bytes = 80) =>
-        Set(group, Of(group) with { State = Lend(bytes, lent => Store.WriteHardState(group, lent)) });
+        Set(group, GetGroup(group) with { State = WithReusedBuffer(bytes, buffer => Store.WriteHardState(group, buffer)) });
 
     public void Flush()
     {
@@ -58,18 +58,19 @@ internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
     public bool CrashInFlush(int step)
     {
         bool wasStopped = harness.Flush(Store, step);
-        Cut();
-        if (!wasStopped || Difference(_changed) is null)
+        CutPower();
+        if (!wasStopped || FindDifference(_changed) is null)
             _flushed = _changed;
-        Require(wasStopped ? "A power cut within Flush left some of its changes but not all" : "Flush returned before its changes were durable");
+        RequireFlushedState(
+            wasStopped ? "A power cut within Flush left some of its changes but not all" : "Flush returned before its changes were durable");
         return wasStopped;
     }
 
     /// <summary>Cuts the power, and compares the recovered store with the flushed model.</summary>
     public void Crash()
     {
-        Cut();
-        Require(_changed == _flushed
+        CutPower();
+        RequireFlushedState(_changed == _flushed
             ? "Flush returned before its changes were durable"
             : "After a power cut the store does not hold exactly what was flushed; changes must become durable atomically, at Flush");
     }
@@ -78,19 +79,19 @@ internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
     public void Reopen()
     {
         Dispose();
-        Require("After it was disposed of and opened again the store does not hold exactly what was flushed");
+        RequireFlushedState("After it was disposed of and opened again the store does not hold exactly what was flushed");
     }
 
     public void FlushAndCompare()
     {
         Flush();
-        Require("The store does not return what it was given");
+        RequireFlushedState("The store does not return what it was given");
     }
 
     /// <summary>Compares a range of entries. The reader stops after <c>taken</c> entries.</summary>
-    public void CompareRange(long group, long first, long last, int taken = int.MaxValue)
+    public void CompareRange(long group, long first, long last, int readLimit = int.MaxValue)
     {
-        if (Difference(group, Of(group), first, last, taken) is { } difference)
+        if (FindDifference(group, GetGroup(group), first, last, readLimit) is { } difference)
             throw new LogStoreFaultException($"The store does not return what it was given: {difference}.", null);
     }
 
@@ -100,22 +101,22 @@ internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
         store?.Dispose();
     }
 
-    private Group Of(long group) => _changed.GetValueOrDefault(group, Group.Empty);
+    private Group GetGroup(long group) => _changed.GetValueOrDefault(group, Group.Empty);
 
     private void Set(long number, Group group) => _changed = _changed.SetItem(number, group);
 
     // Clears the buffer after the call, because a node reuses its buffers.
-    private byte[] Lend(int bytes, Action<byte[]> use)
+    private byte[] WithReusedBuffer(int bytes, Action<byte[]> use)
     {
-        byte[] lent = new byte[bytes];
-        Random.NextBytes(lent);
-        byte[] kept = [.. lent];
-        use(lent);
-        Array.Clear(lent);
-        return kept;
+        byte[] buffer = new byte[bytes];
+        Random.NextBytes(buffer);
+        byte[] copy = [.. buffer];
+        use(buffer);
+        Array.Clear(buffer);
+        return copy;
     }
 
-    private void Cut()
+    private void CutPower()
     {
         harness.Crash();
         try
@@ -128,14 +129,14 @@ internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
         }
     }
 
-    private void Require(string fault)
+    private void RequireFlushedState(string fault)
     {
-        if (Difference(_flushed) is { } difference)
+        if (FindDifference(_flushed) is { } difference)
             throw new LogStoreFaultException($"{fault}: {difference}.", null);
         _changed = _flushed;
     }
 
-    private string? Difference(ImmutableSortedDictionary<long, Group> expected)
+    private string? FindDifference(ImmutableSortedDictionary<long, Group> expected)
     {
         foreach (long number in _changed.Keys)
         {
@@ -144,24 +145,24 @@ internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
             if (state is null != group.State is null || !state.AsSpan().SequenceEqual(group.State))
                 return $"the hard state of group {number} is {(state is null ? "missing" : "different")}";
             state.AsSpan().Clear();
-            if (!group.Entries.IsEmpty && Difference(number, group, group.First, group.Last, int.MaxValue) is { } difference)
+            if (!group.Entries.IsEmpty && FindDifference(number, group, group.First, group.Last, int.MaxValue) is { } difference)
                 return difference;
         }
         return null;
     }
 
-    private string? Difference(long number, Group group, long first, long last, int taken)
+    private string? FindDifference(long number, Group group, long first, long last, int readLimit)
     {
-        int wanted = (int)Math.Min(last - first + 1, taken);
+        int expectedCount = (int)Math.Min(last - first + 1, readLimit);
         // Read all entries before comparing, to expose reused buffers. Ask for one more, to expose extra entries.
-        byte[][] read = [.. Store.Read(number, first, last).Take(Math.Min(wanted + 1, taken))];
-        for (int i = 0; i < wanted; i++)
+        byte[][] read = [.. Store.Read(number, first, last).Take(Math.Min(expectedCount + 1, readLimit))];
+        for (int i = 0; i < expectedCount; i++)
         {
             if (i == read.Length || !read[i].AsSpan().SequenceEqual(group.Entries[(int)(first - group.First) + i]))
                 return $"entry {first + i} of group {number} is {(i == read.Length ? "missing" : "different")}";
             read[i].AsSpan().Clear();
         }
-        return read.Length > wanted ? $"reading the entries {first} to {last} of group {number} returns more entries than requested" : null;
+        return read.Length > expectedCount ? $"reading the entries {first} to {last} of group {number} returns more entries than requested" : null;
     }
 
     private sealed record Group(long First, ImmutableList<byte[]> Entries, byte[]? State)

@@ -18,12 +18,12 @@ public sealed class FaultProxy : IAsyncDisposable
     private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _lock = new();
-    private readonly List<Socket> _open = [];
+    private readonly List<Socket> _openSockets = [];
     private readonly List<Task> _tasks = [];
     private TaskCompletionSource _changed = NewSignal();
     private ProxyFaults _faults = ProxyFaults.None;
     private long _damaged;
-    private long _passed;
+    private long _forwardedBytes;
 
     /// <summary>Begins to listen on a port of 127.0.0.1 that the system chooses.</summary>
     /// <param name="target">The address to forward to.</param>
@@ -67,16 +67,16 @@ public sealed class FaultProxy : IAsyncDisposable
     public long Damaged => Interlocked.Read(ref _damaged);
 
     /// <summary>The number of bytes forwarded, in both directions.</summary>
-    public long PassedBytes => Interlocked.Read(ref _passed);
+    public long PassedBytes => Interlocked.Read(ref _forwardedBytes);
 
     /// <summary>Breaks every connection; new ones may be opened.</summary>
     public void Break()
     {
         lock (_lock)
         {
-            foreach (Socket socket in _open)
+            foreach (Socket socket in _openSockets)
                 socket.Dispose();
-            _open.Clear();
+            _openSockets.Clear();
         }
     }
 
@@ -118,33 +118,33 @@ public sealed class FaultProxy : IAsyncDisposable
     {
         while (true)
         {
-            Socket near = await _listener.AcceptAsync(_stopping.Token).ConfigureAwait(false);
-            Run(() => ConnectAsync(near));
+            Socket client = await _listener.AcceptAsync(_stopping.Token).ConfigureAwait(false);
+            Run(() => ConnectAsync(client));
         }
     }
 
-    private async Task ConnectAsync(Socket near)
+    private async Task ConnectAsync(Socket client)
     {
-        using Socket nearOwned = near;
-        using Socket far = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        using Socket ownedClient = client;
+        using Socket upstream = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         lock (_lock)
-            _open.AddRange([near, far]);
+            _openSockets.AddRange([client, upstream]);
         try
         {
-            await far.ConnectAsync(_target, _stopping.Token).ConfigureAwait(false);
-            Task there = PassAsync(near, far, static faults => faults.StallsThere);
-            Task back = PassAsync(far, near, static faults => faults.StallsBack);
+            await upstream.ConnectAsync(_target, _stopping.Token).ConfigureAwait(false);
+            Task toTarget = ForwardAsync(client, upstream, static faults => faults.StallsThere);
+            Task fromTarget = ForwardAsync(upstream, client, static faults => faults.StallsBack);
             // When either direction ends, both sockets are closed.
-            await (await Task.WhenAny(there, back).ConfigureAwait(false)).ConfigureAwait(false);
+            await (await Task.WhenAny(toTarget, fromTarget).ConfigureAwait(false)).ConfigureAwait(false);
         }
         finally
         {
             lock (_lock)
-                _open.RemoveAll(socket => socket == near || socket == far);
+                _openSockets.RemoveAll(socket => socket == client || socket == upstream);
         }
     }
 
-    private async Task PassAsync(Socket from, Socket to, Func<ProxyFaults, bool> stalls)
+    private async Task ForwardAsync(Socket from, Socket to, Func<ProxyFaults, bool> stalls)
     {
         try
         {
@@ -154,12 +154,12 @@ public sealed class FaultProxy : IAsyncDisposable
                 int count = await from.ReceiveAsync(piece, SocketFlags.None, _stopping.Token).ConfigureAwait(false);
                 if (count == 0)
                     return;
-                ProxyFaults faults = await WhileStalledAsync(stalls).ConfigureAwait(false);
+                ProxyFaults faults = await WaitWhileStalledAsync(stalls).ConfigureAwait(false);
                 if (faults.Delay > TimeSpan.Zero)
                     await Task.Delay(faults.Delay, _time, _stopping.Token).ConfigureAwait(false);
-                if (Damage(piece.AsSpan(0, count), faults))
+                if (CorruptOrDrop(piece.AsSpan(0, count), faults))
                     continue;
-                Interlocked.Add(ref _passed, count);
+                Interlocked.Add(ref _forwardedBytes, count);
                 for (int sent = 0; sent < count;)
                     sent += await to.SendAsync(piece.AsMemory(sent, count - sent), SocketFlags.None, _stopping.Token).ConfigureAwait(false);
             }
@@ -170,7 +170,7 @@ public sealed class FaultProxy : IAsyncDisposable
         }
     }
 
-    private async Task<ProxyFaults> WhileStalledAsync(Func<ProxyFaults, bool> stalls)
+    private async Task<ProxyFaults> WaitWhileStalledAsync(Func<ProxyFaults, bool> stalls)
     {
         while (true)
         {
@@ -185,7 +185,7 @@ public sealed class FaultProxy : IAsyncDisposable
     }
 
     // May corrupt the chunk. Returns true if the chunk must be dropped.
-    private bool Damage(Span<byte> piece, ProxyFaults faults)
+    private bool CorruptOrDrop(Span<byte> piece, ProxyFaults faults)
     {
         lock (_lock)
         {

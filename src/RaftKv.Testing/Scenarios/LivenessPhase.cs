@@ -15,49 +15,49 @@ internal sealed class LivenessPhase(
     ScenarioRun run, Scenario scenario, Workload workload, FaultAtlas atlas, FaultActions faults, SplittableRandom random)
 {
     private const long LivenessMicrosMax = 60_000_000;
-    private const long WakeMicros = 2_000_000;
+    private const long WriteIntervalMicros = 2_000_000;
     private const int StartsOfDamagedMax = 3;
 
     private readonly SortedDictionary<NodeId, int> _startsOfDamaged = [];
 
     /// <summary>Heals a quorum and then all members, and requires progress and convergence.</summary>
-    public void Demand()
+    public void Verify()
     {
         run.Cluster.AreExtraGroupsEnding = true;
         run.Cluster.Network.Heal();
         run.Cluster.Network.Bandwidth.Restore();
         run.Cluster.Network.Faults = Network.NetworkFaults.None;
         // Skip the first phase during a membership change, because the quorum is unclear. With a witness, not every quorum has the data.
-        if (!atlas.IsChanging && !run.Cluster.Nodes.Any(node => node.IsWitness) && Core() is { } core)
+        if (!atlas.IsChanging && !run.Cluster.Nodes.Any(node => node.IsWitness) && ChooseQuorum() is { } quorum)
         {
-            atlas.Spared = [.. core.Select(node => node.Id)];
+            atlas.ProtectedQuorum = [.. quorum.Select(node => node.Id)];
             foreach (SimulatedNode node in run.Cluster.Nodes)
             {
-                if (core.Contains(node))
-                    faults.Mend(node);
+                if (quorum.Contains(node))
+                    faults.Heal(node);
                 else
                     node.Pause();
             }
-            run.Cluster.TraceLine?.Invoke($"{run.Cluster.NowMicros,10} healed {string.Join(' ', core.Select(node => node.Id))}");
-            RequireProgress(core, () => core, () => core.Select(workload.Fingerprint).Distinct().Count() == 1, "a healthy quorum");
-            atlas.Spared = [];
+            run.Cluster.TraceLine?.Invoke($"{run.Cluster.NowMicros,10} healed {string.Join(' ', quorum.Select(node => node.Id))}");
+            RequireProgress(quorum, () => quorum, () => quorum.Select(workload.Fingerprint).Distinct().Count() == 1, "a healthy quorum");
+            atlas.ProtectedQuorum = [];
         }
         foreach (SimulatedNode node in run.Cluster.Nodes)
-            faults.Mend(node);
+            faults.Heal(node);
         run.Cluster.TraceLine?.Invoke($"{run.Cluster.NowMicros,10} healed all");
-        _ = run.GuardAsync(WakeAsync());
+        _ = run.GuardAsync(KeepWritingAsync());
         RequireProgress(
-            run.Cluster.Nodes, Members, () => IsSettled() && workload.IsSettled() && Equal().Distinct().Count() == 1, "a healthy cluster");
+            run.Cluster.Nodes, Members, () => IsSettled() && workload.IsSettled() && Fingerprints().Distinct().Count() == 1, "a healthy cluster");
     }
 
     // Keeps writing, because members compare states only after new entries, and a returning member has missed the last comparison. Also activates a
     // log format that is waiting for manual activation, as an operator would.
-    private async Task WakeAsync()
+    private async Task KeepWritingAsync()
     {
         while (true)
         {
-            await run.DelayAsync(WakeMicros).ConfigureAwait(false);
-            if (atlas.AreDistorted && run.Cluster.Leader is { IsWorking: true } leader)
+            await run.DelayAsync(WriteIntervalMicros).ConfigureAwait(false);
+            if (atlas.IsAnyDiverged && run.Cluster.Leader is { IsWorking: true } leader)
                 await workload.WriteAsync(leader).ConfigureAwait(false);
             if (scenario.HoldsFormat)
                 faults.ActivateFormat();
@@ -70,26 +70,27 @@ internal sealed class LivenessPhase(
 
     // Whether the membership is settled, all new disks are admitted, all removed members have stopped, the newest format is active, and all members
     // know the cluster's identity.
-    private bool IsSettled() => !atlas.IsChanging && !atlas.Awaited.Any(atlas.IsMember)
+    private bool IsSettled() => !atlas.IsChanging && !atlas.AwaitingAdmission.Any(atlas.IsMember)
         && run.Cluster.Nodes.All(node => !node.IsWorking || atlas.IsMember(node.Id))
         && run.Cluster.Nodes.All(node => !node.IsWorking || node.ExtraGroups.All(static group => group.IsDone))
-        && (AreSomeDown() || run.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.Speaks.Max))
-        && (AreSomeDown() || IsIdentified([.. run.Cluster.Nodes.Where(node => node.IsWorking).Select(node => node.Driver!.Status.Configuration)]));
+        && (AreSomeDown() || run.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.ProcessFormats.Max))
+        && (AreSomeDown() || AgreeOnIdentity([.. run.Cluster.Nodes.Where(node => node.IsWorking).Select(node => node.Driver!.Status.Configuration)]));
 
-    private static bool IsIdentified(Configuration[] known) => Array.TrueForAll(known, configuration =>
-        configuration.Identity == known[0].Identity
+    private static bool AgreeOnIdentity(Configuration[] configurations) => Array.TrueForAll(configurations, configuration =>
+        configuration.Identity == configurations[0].Identity
         && configuration.Identity != 0 == configuration.Format.Library >= ConfigurationCodec.IdentityFormat);
 
     // Whether the members compare their states. While a member is down, the format that enables this may not be active.
-    private bool AreCompared() => !AreSomeDown() || (run.Cluster.Leader?.Driver is { } leader && Builds.Compares(leader.ActiveFormat.Library));
+    private bool AreStatesCompared() =>
+        !AreSomeDown() || (run.Cluster.Leader?.Driver is { } leader && SimulatedBuilds.ComparesStates(leader.ActiveFormat.Library));
 
     // A member may stay down if its disk is damaged and cannot be replaced. Its formats are then unknown, which blocks newer formats.
     private bool AreSomeDown() => run.Cluster.Nodes.Any(node => !node.IsWorking && atlas.IsMember(node.Id));
 
     // Returns the fingerprints that must be equal. A damaged member may have stopped, but a working one must match the others.
-    private IEnumerable<string> Equal()
+    private IEnumerable<string> Fingerprints()
     {
-        foreach (SimulatedNode node in run.Cluster.Nodes.Where(node => node.IsWorking && (!atlas.IsDistorted(node.Id) || AreCompared())))
+        foreach (SimulatedNode node in run.Cluster.Nodes.Where(node => node.IsWorking && (!atlas.IsDiverged(node.Id) || AreStatesCompared())))
         {
             if (!node.IsWitness && Fingerprint(node) is { } fingerprint)
                 yield return fingerprint;
@@ -110,50 +111,50 @@ internal sealed class LivenessPhase(
     }
 
     // Chooses a minimal quorum of undamaged voters.
-    private List<SimulatedNode> Core()
+    private List<SimulatedNode> ChooseQuorum()
     {
-        List<SimulatedNode> whole = [.. run.Cluster.Nodes.Where(node => atlas.IsVoter(node.Id) && !run.IsDamaged(node))];
-        while (whole.Count > (atlas.Voters / 2) + 1)
-            whole.RemoveAt(random.Next(whole.Count));
-        return whole;
+        List<SimulatedNode> intactVoters = [.. run.Cluster.Nodes.Where(node => atlas.IsVoter(node.Id) && !run.IsDamaged(node))];
+        while (intactVoters.Count > (atlas.Voters / 2) + 1)
+            intactVoters.RemoveAt(random.Next(intactVoters.Count));
+        return intactVoters;
     }
 
-    private void RequireProgress(IReadOnlyList<SimulatedNode> asked, Func<List<SimulatedNode>> nodes, Func<bool> isDone, string who)
+    private void RequireProgress(IReadOnlyList<SimulatedNode> probedNodes, Func<List<SimulatedNode>> nodes, Func<bool> isDone, string subject)
     {
-        long end = run.Cluster.NowMicros + LivenessMicrosMax;
+        long deadline = run.Cluster.NowMicros + LivenessMicrosMax;
         SortedSet<NodeId> served = [];
-        foreach (SimulatedNode node in asked.Where(node => !node.IsWitness))
-            _ = run.GuardAsync(ProbeAsync(node, served, end));
+        foreach (SimulatedNode node in probedNodes.Where(node => !node.IsWitness))
+            _ = run.GuardAsync(ProbeAsync(node, served, deadline));
         while (!nodes().TrueForAll(node => served.Contains(node.Id)) || !isDone())
         {
             if (workload.IsFinishing)
-                end = run.Cluster.NowMicros + LivenessMicrosMax;
-            if (run.Cluster.NowMicros > end)
+                deadline = run.Cluster.NowMicros + LivenessMicrosMax;
+            if (run.Cluster.NowMicros > deadline)
             {
-                string states = string.Join(", ", run.Cluster.Nodes.Select(node => $"{node.Id}: {State(node)}"));
-                throw new SimulationException($"Seed {scenario.Seed}: {who} makes no progress within "
+                string states = string.Join(", ", run.Cluster.Nodes.Select(node => $"{node.Id}: {DescribeNode(node)}"));
+                throw new SimulationException($"Seed {scenario.Seed}: {subject} makes no progress within "
                     + $"{LivenessMicrosMax / 1_000_000} s of virtual time; served by {string.Join(' ', served)}; "
                     + $"{(atlas.IsChanging ? "the membership changes; " : "")}"
-                    + $"{(workload.Unsettled is { } awaited ? $"waiting for {awaited}; " : "")}"
-                    + $"members {run.Cluster.Leader?.Driver?.Status.Configuration}; damaged {atlas.Words}; {states}");
+                    + $"{(workload.WaitingFor is { } awaited ? $"waiting for {awaited}; " : "")}"
+                    + $"members {run.Cluster.Leader?.Driver?.Status.Configuration}; damaged {atlas.Description}; {states}");
             }
             run.Run(ScenarioRun.PollMicros);
             foreach (SimulatedNode node in run.Cluster.Nodes)
                 Supervise(node);
-            if (run.Cluster.NowMicros > end - (LivenessMicrosMax / 2))
-                Acquit();
+            if (run.Cluster.NowMicros > deadline - (LivenessMicrosMax / 2))
+                ClearHarmlessDivergence();
         }
     }
 
     // A corrupted command may have had no lasting effect, so that no comparison can detect it. Marks a member as correct again if its state matches
     // that of an undamaged member.
-    private void Acquit()
+    private void ClearHarmlessDivergence()
     {
-        HashSet<string?> sound = [.. run.Cluster.Nodes.Where(node => node.IsWorking && !run.IsDamaged(node)).Select(Fingerprint)];
+        HashSet<string?> intactFingerprints = [.. run.Cluster.Nodes.Where(node => node.IsWorking && !run.IsDamaged(node)).Select(Fingerprint)];
         foreach (SimulatedNode node in run.Cluster.Nodes)
         {
-            if (node.IsWorking && atlas.IsDistorted(node.Id) && Fingerprint(node) is { } own && sound.Contains(own))
-                atlas.PutRight(node.Id);
+            if (node.IsWorking && atlas.IsDiverged(node.Id) && Fingerprint(node) is { } fingerprint && intactFingerprints.Contains(fingerprint))
+                atlas.MarkRepaired(node.Id);
         }
     }
 
@@ -165,7 +166,7 @@ internal sealed class LivenessPhase(
             return;
         if (!atlas.IsChanging && !atlas.IsMember(node.Id))
         {
-            if (!node.IsWorking || !IsToldOfLeaving(node))
+            if (!node.IsWorking || !CanLearnOfRemoval(node))
                 run.ShutDown(node);
             return;
         }
@@ -177,28 +178,28 @@ internal sealed class LivenessPhase(
         }
         int starts = _startsOfDamaged[node.Id] = _startsOfDamaged.GetValueOrDefault(node.Id) + (run.IsDamaged(node) ? 1 : 0);
         if (starts <= StartsOfDamagedMax)
-            faults.Mend(node);
+            faults.Heal(node);
         else if (faults.TryReplaceDisk(node))
             _startsOfDamaged.Remove(node.Id);
     }
 
-    private string State(SimulatedNode node) => node.IsWorking
-        ? string.Create(CultureInfo.InvariantCulture, $"{Doing(node.Driver!)}, leader {node.Driver!.Leader}, {Fingerprint(node)}")
+    private string DescribeNode(SimulatedNode node) => node.IsWorking
+        ? string.Create(CultureInfo.InvariantCulture, $"{DescribeActivity(node.Driver!)}, leader {node.Driver!.Leader}, {Fingerprint(node)}")
         : node.Driver?.StopReason?.Message ?? node.StartFailure?.Message ?? "down";
 
-    private static string Doing(NodeDriver driver) =>
+    private static string DescribeActivity(NodeDriver driver) =>
         driver.IsRepairing ? "repairs its log" : driver.IsRebuilding ? "is being rebuilt" : driver.Role.ToString();
 
     // Whether a removed node can learn of its removal. It cannot if it never saw a committed entry: it assumes that the group was bootstrapped
     // without it, and waits to be added. A node whose state is newer than its removal also waits, because nothing on its disk shows that it was a
     // member.
-    private bool IsToldOfLeaving(SimulatedNode node) => atlas.MayHaveLeft(node.Id) && node.Driver!.Status.Commit > LogIndex.Zero
+    private bool CanLearnOfRemoval(SimulatedNode node) => atlas.MayHaveLeft(node.Id) && node.Driver!.Status.Commit > LogIndex.Zero
         && (!(atlas.HasLostDisk(node.Id) || node.HasInstalledAsNonMember) || node.Driver!.Status.Configuration.IsMember(node.Id))
-        && node.Driver!.Status.Configuration.Members().Any(known => atlas.IsMember(known) && run.Cluster.Node(known).IsWorking);
+        && node.Driver!.Status.Configuration.Members().Any(member => atlas.IsMember(member) && run.Cluster.Node(member).IsWorking);
 
-    private async Task ProbeAsync(SimulatedNode node, SortedSet<NodeId> served, long end)
+    private async Task ProbeAsync(SimulatedNode node, SortedSet<NodeId> served, long deadline)
     {
-        while (run.Cluster.NowMicros < end)
+        while (run.Cluster.NowMicros < deadline)
         {
             if (node.IsWorking && await workload.ProbeAsync(node).ConfigureAwait(false))
             {

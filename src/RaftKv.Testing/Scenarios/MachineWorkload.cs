@@ -18,7 +18,7 @@ public abstract class MachineWorkload<TMachine> : Workload
     /// <value>
     /// At least <see cref="Workload.FormatMin"/>, which is the default. For <see cref="KeyValueStateMachine"/>, the default is its newest format.
     /// </value>
-    protected override int FormatMax => typeof(TMachine) == typeof(KeyValueStateMachine) ? Builds.KeyValueFormatMax : base.FormatMax;
+    protected override int FormatMax => typeof(TMachine) == typeof(KeyValueStateMachine) ? SimulatedBuilds.KeyValueFormatMax : base.FormatMax;
 
     /// <summary>Opens a member's state machine. An in-memory one starts empty each time, and is rebuilt from the log.</summary>
     /// <param name="directory">The member's directory. Flushed data survives its crashes.</param>
@@ -51,7 +51,7 @@ public abstract class MachineWorkload<TMachine> : Workload
 
     /// <inheritdoc/>
     public sealed override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random) =>
-        ActAsync(new SimulatedClient<TMachine>(client, node, random) { Trust = Trust });
+        ActAsync(new SimulatedClient<TMachine>(client, node, random) { Trust = TrackTrust });
 
     /// <summary>
     /// Runs a client action. If your actions are mostly reads, override it to write, because members compare their states only while there are
@@ -59,7 +59,7 @@ public abstract class MachineWorkload<TMachine> : Workload
     /// </summary>
     /// <inheritdoc/>
     public override Task WriteAsync(SimulatedNode node) =>
-        ActAsync(new SimulatedClient<TMachine>("waker", node, new SplittableRandom((ulong)NowMicros)) { Trust = Trust });
+        ActAsync(new SimulatedClient<TMachine>("waker", node, new SplittableRandom((ulong)NowMicros)) { Trust = TrackTrust });
 
     /// <inheritdoc/>
     public sealed override void Check(SimulatedNode node)
@@ -70,7 +70,7 @@ public abstract class MachineWorkload<TMachine> : Workload
 
     /// <inheritdoc/>
     public sealed override Task<bool> ProbeAsync(SimulatedNode node) =>
-        new SimulatedClient<TMachine>("probe", node, new SplittableRandom(0)) { Trust = Trust }.ReadAsync(Check);
+        new SimulatedClient<TMachine>("probe", node, new SplittableRandom(0)) { Trust = TrackTrust }.ReadAsync(Check);
 
     /// <inheritdoc/>
     public sealed override string Fingerprint(SimulatedNode node)

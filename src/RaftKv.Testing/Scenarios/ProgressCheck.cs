@@ -35,13 +35,13 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
 
     private readonly SimulatedCluster _cluster = run.Cluster;
     private readonly SortedSet<NodeId> _faulty = [];
-    private readonly SortedSet<NodeId> _heldView = [];
+    private readonly SortedSet<NodeId> _membersWithOpenView = [];
     private readonly SortedDictionary<NodeId, Term> _terms = [];
 
     // The start time of each client's pending request.
     private readonly SortedDictionary<NodeId, long> _waitingSince = [];
     private readonly SortedDictionary<NodeId, (long FoundAt, Func<bool> IsRepaired)> _damage = [];
-    private (SimulatedNode Node, Term Term)? _established;
+    private (SimulatedNode Node, Term Term)? _stableLeader;
     private long _fastLeaderAt;
     private bool _hasSlowTransfer;
     private int _clients;
@@ -50,7 +50,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     private int Voters => scenario.Members + _cluster.Nodes.Count(node => node.IsWitness);
 
     // How long a request may take. An election needs up to four flushes and may be repeated, and each request is a write followed by a read.
-    private long PatienceMicros => 15_000_000 + (16 * scenario.FlushMicrosMax);
+    private long RequestTimeoutMicros => 15_000_000 + (16 * scenario.FlushMicrosMax);
 
     /// <summary>Starts a client on each initial member. It retries each request until it succeeds.</summary>
     public void Begin()
@@ -60,7 +60,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     }
 
     /// <summary>Records which member a fault affects, and whether the fault slows a snapshot transfer.</summary>
-    public void Notice(string fault)
+    public void RecordStep(string fault)
     {
         _hasSlowTransfer |= fault.StartsWith("narrow ", StringComparison.Ordinal);
         if (fault.Split(' ') is [not ("flush" or "bandwidth"), var member, ..])
@@ -68,10 +68,10 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     }
 
     /// <summary>Records whether a client's action holds a view of a member's store open.</summary>
-    public void Notice(SimulatedNode node, string action)
+    public void RecordStep(SimulatedNode node, string action)
     {
         if (action.StartsWith("hold ", StringComparison.Ordinal))
-            _heldView.Add(node.Id);
+            _membersWithOpenView.Add(node.Id);
     }
 
     /// <summary>Records that a reader has found damage in a member's state.</summary>
@@ -123,15 +123,15 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     {
         foreach ((NodeId member, ExtraGroup group) in HealthyExtraGroups())
         {
-            if (_cluster.NowMicros - group.WaitingSinceMicros > PatienceMicros)
-                throw Violation($"a write to group {group.Id} at member {member} has not completed within {PatienceMicros / 1_000_000} s");
+            if (_cluster.NowMicros - group.WaitingSinceMicros > RequestTimeoutMicros)
+                throw Violation($"a write to group {group.Id} at member {member} has not completed within {RequestTimeoutMicros / 1_000_000} s");
         }
         foreach ((NodeId member, long since) in _waitingSince)
         {
-            if (_cluster.NowMicros - since <= PatienceMicros)
+            if (_cluster.NowMicros - since <= RequestTimeoutMicros)
                 continue;
             if (!_faulty.Contains(member))
-                throw Violation($"a request at member {member} has not completed within {PatienceMicros / 1_000_000} s");
+                throw Violation($"a request at member {member} has not completed within {RequestTimeoutMicros / 1_000_000} s");
             // Crash the faulty member, because a request to a paused process ends only with the process.
             _cluster.Node(member).Crash();
             return;
@@ -144,18 +144,18 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     {
         foreach (SimulatedNode node in _cluster.Nodes.Where(node => node.IsWorking))
             _terms[node.Id] = node.Driver!.Term;
-        if (_established is var (leader, term))
+        if (_stableLeader is var (leader, term))
         {
             if (_faulty.Contains(leader.Id) || IsSlowerThanQuorum(leader) || _faulty.Any(member => IsDeposing(member, leader, term)))
-                _established = null;
+                _stableLeader = null;
             else if (leader.Driver!.Role != Role.Leader || leader.Driver.Term != term)
                 throw Violation($"member {leader.Id} has lost its leadership of term {term}, although no other member was better suited to lead");
         }
-        else if (_cluster.Leader is { IsWorking: true, Driver: { } driver } elected && _terms.Values.All(known => known <= driver.Term)
+        else if (_cluster.Leader is { IsWorking: true, Driver: { } driver } elected && _terms.Values.All(memberTerm => memberTerm <= driver.Term)
             && !_faulty.Contains(elected.Id) && !IsSlowerThanQuorum(elected)
             && driver.Status.Peers.All(peer => peer.Match > LogIndex.Zero || _faulty.Contains(peer.Peer)))
         {
-            _established = (elected, driver.Term);
+            _stableLeader = (elected, driver.Term);
         }
     }
 
@@ -186,8 +186,8 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
                 _damage.Remove(member);
             else if (micros > ReportMicrosMax && node is { IsWorking: true, Driver.NotReadyReason: null })
                 throw Violation($"member {member} is ready, although a reader has found damage in its state");
-            else if (micros > 2 * PatienceMicros)
-                throw Violation($"the damaged state of member {member} was not rebuilt within {2 * PatienceMicros / 1_000_000} s");
+            else if (micros > 2 * RequestTimeoutMicros)
+                throw Violation($"the damaged state of member {member} was not rebuilt within {2 * RequestTimeoutMicros / 1_000_000} s");
         }
     }
 
@@ -205,11 +205,12 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
         {
             if (!node.HasLogStore && node.Disk.BytesUnder("wal/") is var log && log > logBytesMax)
                 throw Violation($"the log of member {node.Id} has {log} bytes, but its bound is {logBytesMax}");
-            long storeBytesMax = StoreBytesMax + (_hasSlowTransfer || _heldView.Contains(node.Id) ? OpenViewBytesMax : 0);
+            long storeBytesMax = StoreBytesMax + (_hasSlowTransfer || _membersWithOpenView.Contains(node.Id) ? OpenViewBytesMax : 0);
             if (node.Disk.BytesUnder("store/store.db") is var store && store > storeBytesMax)
                 throw Violation($"the store of member {node.Id} has {store} bytes, but its bound is {storeBytesMax}");
         }
     }
 
-    private SimulationException Violation(string what) => new($"Seed {scenario.Seed}, {_cluster.NowMicros} us: Progress is violated: {what}.");
+    private SimulationException Violation(string description) =>
+        new($"Seed {scenario.Seed}, {_cluster.NowMicros} us: Progress is violated: {description}.");
 }

@@ -49,12 +49,12 @@ internal sealed class ProgressScenarios
 
     private Scenario Build(ulong seed, Workload workload)
     {
-        Scenario calm = workload.Extend(ScenarioGenerator.Draw(seed, workload, new SwarmOptions
+        Scenario faultFree = workload.Extend(ScenarioGenerator.Draw(seed, workload, new SwarmOptions
         {
             Members = _members,
             RunMicros = _runMicros,
             ActionsPerSecond = 1 + (3 * _random.NextDouble()),
-            Build = Builds.First + _random.Next(Builds.Last),
+            Build = SimulatedBuilds.First + _random.Next(SimulatedBuilds.Last),
             AttestationTicks = _random.Chance(0.7) ? 0 : 20 + _random.Next(40),
             FaultsPerSecond = new Dictionary<string, double>(),
         }));
@@ -68,8 +68,8 @@ internal sealed class ProgressScenarios
             AddFault(1 + _random.Next(_members));
         }
         // Leave out the workload's own faults, because they could hit a second member and take the quorum.
-        IEnumerable<ScenarioStep> steps = calm.Steps.Where(step => step.IsAction).Concat(_steps);
-        Scenario scenario = calm.With([.. steps.Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
+        IEnumerable<ScenarioStep> steps = faultFree.Steps.Where(step => step.IsAction).Concat(_steps);
+        Scenario scenario = faultFree.With([.. steps.Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
         // With TightBudget, requests time out after a second, which is too short for slow disks.
         scenario.StoreFeatures &= ~StoreFeatures.TightBudget;
         scenario.DemandsProgress = true;
@@ -107,14 +107,14 @@ internal sealed class ProgressScenarios
     private void AddSlowness()
     {
         // Sometimes slow down only one member. That member is the leader often enough to test that a slow leader transfers leadership.
-        int only = _random.Chance(0.35) ? 1 + _random.Next(_members) : 0;
-        double share = _random.Chance(0.65) ? 1 : 0.6;
-        bool isNarrow = _random.Chance(0.2);
+        int slowMember = _random.Chance(0.35) ? 1 + _random.Next(_members) : 0;
+        double slowChance = _random.Chance(0.65) ? 1 : 0.6;
+        bool limitsBandwidth = _random.Chance(0.2);
         for (int member = 1; member <= _members; member++)
         {
-            if (_flushMicros > 0 && (only == 0 ? _random.Chance(share) : member == only))
+            if (_flushMicros > 0 && (slowMember == 0 ? _random.Chance(slowChance) : member == slowMember))
                 Add(OnsetMicros, $"flush {member} {_flushMicros}");
-            if (isNarrow)
+            if (limitsBandwidth)
                 Add(OnsetMicros, $"bandwidth {member} {128 * 1024}");
         }
     }
@@ -179,6 +179,6 @@ internal sealed class ProgressScenarios
         }
     }
 
-    private void Add(long atMicros, FormattableString words) =>
-        _steps.Add(new ScenarioStep(atMicros + (_hasWitness ? JoinMicros : 0), FormattableString.Invariant(words)));
+    private void Add(long atMicros, FormattableString step) =>
+        _steps.Add(new ScenarioStep(atMicros + (_hasWitness ? JoinMicros : 0), FormattableString.Invariant(step)));
 }

@@ -29,7 +29,7 @@ public sealed class Scenario
 
     /// <summary>The build that the members start with. Each build supports the log formats of the previous one, and one newer format.</summary>
     /// <value>1 to 3; default 1. Members of the first build do not compare their states.</value>
-    public int Build { get; init; } = Builds.First;
+    public int Build { get; init; } = SimulatedBuilds.First;
 
     /// <summary>How often members compare their states (<see cref="SimulatedClusterOptions.AttestationTicks"/>).</summary>
     /// <value>Ticks; default 0: never.</value>
@@ -43,7 +43,7 @@ public sealed class Scenario
 
     /// <summary>Entry bytes that a member keeps in memory (<see cref="SimulatedClusterOptions.EntryWindowBytes"/>).</summary>
     /// <value>Bytes; default 1 MiB. With a small window, entries for lagging members are read from the log.</value>
-    public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.UsualEntryWindowBytes;
+    public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.DefaultEntryWindowBytes;
 
     /// <summary>The optional features and limits that are enabled. The text form is <c>layers</c> with the sum of the flags.</summary>
     internal StoreFeatures StoreFeatures { get; set; }
@@ -85,7 +85,7 @@ public sealed class Scenario
     {
         StringBuilder text = new();
         text.Append(CultureInfo.InvariantCulture, $"{Header}\nseed {Seed}\nmembers {Members}\nrun {RunMicros}\n");
-        if (Build != Builds.First)
+        if (Build != SimulatedBuilds.First)
             text.Append(CultureInfo.InvariantCulture, $"build {Build}\n");
         if (ExtraGroups > 0)
             text.Append(CultureInfo.InvariantCulture, $"groups {ExtraGroups}\n");
@@ -97,7 +97,7 @@ public sealed class Scenario
             text.Append(CultureInfo.InvariantCulture, $"attests {AttestationTicks}\n");
         if (HoldsFormat)
             text.Append("holds 1\n");
-        if (EntryWindowBytes != SimulatedClusterOptions.UsualEntryWindowBytes)
+        if (EntryWindowBytes != SimulatedClusterOptions.DefaultEntryWindowBytes)
             text.Append(CultureInfo.InvariantCulture, $"window {EntryWindowBytes}\n");
         foreach (ScenarioStep step in Steps)
             text.Append(CultureInfo.InvariantCulture, $"{step}\n");
@@ -123,8 +123,8 @@ public sealed class Scenario
             string[] words = line.Split(' ', 3, StringSplitOptions.RemoveEmptyEntries);
             if (!hasHeader)
                 hasHeader = true;
-            else if (words is ["at", var at, var what] && long.TryParse(at, CultureInfo.InvariantCulture, out long micros))
-                steps.Add(new ScenarioStep(micros, what));
+            else if (words is ["at", var at, var stepText] && long.TryParse(at, CultureInfo.InvariantCulture, out long micros))
+                steps.Add(new ScenarioStep(micros, stepText));
             else if (words is ["seed" or "members" or "run" or "layers" or "groups" or "build" or "attests" or "holds" or "window" or "progress", _])
                 settings[words[0]] = words[1];
             else
@@ -138,10 +138,10 @@ public sealed class Scenario
             ExtraGroups = settings.ContainsKey("groups") ? Setting<int>(settings, "groups") : 0,
             DemandsProgress = settings.ContainsKey("progress") && Setting<int>(settings, "progress") != 0,
             RunMicros = Setting<long>(settings, "run"),
-            Build = settings.ContainsKey("build") ? Setting<int>(settings, "build") : Builds.First,
+            Build = settings.ContainsKey("build") ? Setting<int>(settings, "build") : SimulatedBuilds.First,
             AttestationTicks = settings.ContainsKey("attests") ? Setting<int>(settings, "attests") : 0,
             HoldsFormat = settings.ContainsKey("holds") && Setting<int>(settings, "holds") != 0,
-            EntryWindowBytes = settings.ContainsKey("window") ? Setting<long>(settings, "window") : SimulatedClusterOptions.UsualEntryWindowBytes,
+            EntryWindowBytes = settings.ContainsKey("window") ? Setting<long>(settings, "window") : SimulatedClusterOptions.DefaultEntryWindowBytes,
             Steps = [.. steps.OrderBy(step => step.AtMicros)],
         };
     }

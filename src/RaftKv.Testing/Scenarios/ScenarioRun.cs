@@ -23,7 +23,7 @@ internal sealed class ScenarioRun : IDisposable
     private readonly FaultAtlas _atlas;
     private readonly FaultActions _faults;
     private readonly SplittableRandom _random;
-    private readonly SortedSet<string> _busy = new(StringComparer.Ordinal);
+    private readonly SortedSet<string> _busyClients = new(StringComparer.Ordinal);
     private readonly SortedDictionary<NodeId, IStateMachine> _machines = [];
     private ProgressCheck? _progress;
     private Exception? _failure;
@@ -47,7 +47,7 @@ internal sealed class ScenarioRun : IDisposable
             EntryWindowBytes = scenario.EntryWindowBytes,
             ExtraGroups = scenario.ExtraGroups,
             ReleaseEntriesMin = 8,
-            RequestTicks = (int)Math.Max(50, PatientRequestMicros / 100_000),
+            RequestTicks = (int)Math.Max(50, SlowDiskTimeoutMicros / 100_000),
             // With a short log, a member that misses a few writes needs a snapshot. With a long log, every returning member can catch up from the
             // log.
             LogBytesKeptMax = _random.Chance(0.4) || scenario.DemandsProgress ? ShortLogBytes : LongLogBytes,
@@ -57,9 +57,9 @@ internal sealed class ScenarioRun : IDisposable
             Applied = Check,
         };
         _atlas = new FaultAtlas(Cluster);
-        Cluster.Network.MayGive = _atlas.MayGive;
+        Cluster.Network.MaySendSnapshot = _atlas.MaySendSnapshot;
         _faults = new FaultActions(Cluster, _atlas, workload.Formats, workload.DrainAsync);
-        new MemberFailureCheck(Cluster, _atlas, _faults).Attend();
+        new MemberFailureCheck(Cluster, _atlas, _faults).Subscribe();
     }
 
     public SimulatedCluster Cluster { get; }
@@ -67,9 +67,9 @@ internal sealed class ScenarioRun : IDisposable
     public StoreFeatures StoreFeatures => _scenario.StoreFeatures;
 
     /// <summary>A request timeout that is long enough for the scenario's slow flushes.</summary>
-    public long PatientRequestMicros => 5 * _scenario.FlushMicrosMax;
+    public long SlowDiskTimeoutMicros => 5 * _scenario.FlushMicrosMax;
 
-    public bool WasDistorted => Cluster.Nodes.Any(node => _atlas.Distortions(node.Id) > 0);
+    public bool HasEverDiverged => Cluster.Nodes.Any(node => _atlas.DivergenceChanges(node.Id) > 0);
 
     public void Dispose()
     {
@@ -86,13 +86,13 @@ internal sealed class ScenarioRun : IDisposable
     /// <summary>Lets virtual time pass.</summary>
     public Task DelayAsync(long micros)
     {
-        TaskCompletionSource over = new();
-        Cluster.Events.After(micros, over.SetResult);
-        return over.Task;
+        TaskCompletionSource elapsed = new();
+        Cluster.Events.After(micros, elapsed.SetResult);
+        return elapsed.Task;
     }
 
     /// <summary>Starts tracking whether a member's responses can be trusted.</summary>
-    public StateTrust Trust(SimulatedNode node) => new(_atlas, node);
+    public StateTrust TrackTrust(SimulatedNode node) => new(_atlas, node);
 
     /// <summary>Runs the scenario to its end, or to the first violation.</summary>
     public ScenarioResult Execute()
@@ -103,9 +103,9 @@ internal sealed class ScenarioRun : IDisposable
         SynchronizationContext.SetSynchronizationContext(null);
         try
         {
-            BeSafe();
-            new LivenessPhase(this, _scenario, _workload, _atlas, _faults, _random).Demand();
-            failure = Breaches(_workload.Judge());
+            RunSafetyPhase();
+            new LivenessPhase(this, _scenario, _workload, _atlas, _faults, _random).Verify();
+            failure = FormatViolations(_workload.Judge());
         }
         catch (Exception e)
         {
@@ -137,14 +137,14 @@ internal sealed class ScenarioRun : IDisposable
             _workload.Close(node.Id, machine);
     }
 
-    private static string? Breaches(IReadOnlyList<string> breaches) => breaches.Count == 0
+    private static string? FormatViolations(IReadOnlyList<string> violations) => violations.Count == 0
         ? null
-        : string.Join('\n', breaches.Take(5).Append(breaches.Count > 5 ? $"and {breaches.Count - 5} more" : "")).TrimEnd();
+        : string.Join('\n', violations.Take(5).Append(violations.Count > 5 ? $"and {violations.Count - 5} more" : "")).TrimEnd();
 
-    private void BeSafe()
+    private void RunSafetyPhase()
     {
         foreach (ScenarioStep step in _scenario.Steps)
-            Cluster.Events.After(step.AtMicros, () => Take(step));
+            Cluster.Events.After(step.AtMicros, () => RunStep(step));
         _progress = _scenario.DemandsProgress ? new ProgressCheck(this, _scenario, _workload) : null;
         _progress?.Begin();
         for (long at = 0; at < _scenario.RunMicros; at += PollMicros)
@@ -169,20 +169,20 @@ internal sealed class ScenarioRun : IDisposable
             throw new SimulationException($"Seed {_scenario.Seed}: {_failure.Message}", _failure);
     }
 
-    private void Take(ScenarioStep step)
+    private void RunStep(ScenarioStep step)
     {
         if (!step.IsAction)
         {
             Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {step.Words}");
-            _faults.Do(step.Words);
-            _progress?.Notice(step.Words);
+            _faults.Run(step.Words);
+            _progress?.RecordStep(step.Words);
             _workload.Poll(step.Words);
             return;
         }
         string[] words = step.Words.Split(' ', 4);
         SimulatedNode node = Cluster.Node(new NodeId(long.Parse(words[2], CultureInfo.InvariantCulture)));
-        _progress?.Notice(node, words[3]);
-        if (node.IsWorking && _busy.Add(words[1]))
+        _progress?.RecordStep(node, words[3]);
+        if (node.IsWorking && _busyClients.Add(words[1]))
             _ = GuardAsync(ActAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
     }
 
@@ -192,7 +192,7 @@ internal sealed class ScenarioRun : IDisposable
         Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {client} at n{node.Id}: {words}");
         await _workload.ActAsync(client, node, words, random).ConfigureAwait(false);
         Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {client} ends: {words}");
-        _busy.Remove(client);
+        _busyClients.Remove(client);
     }
 
     /// <summary>Fails the run if the task throws.</summary>
@@ -211,7 +211,7 @@ internal sealed class ScenarioRun : IDisposable
     // A diverged member's state may violate the invariants until it is rebuilt.
     private void Check(SimulatedNode node)
     {
-        if (!_atlas.IsDistorted(node.Id))
+        if (!_atlas.IsDiverged(node.Id))
             _workload.Check(node);
     }
 

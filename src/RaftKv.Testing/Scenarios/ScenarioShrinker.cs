@@ -19,19 +19,19 @@ internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
         {
             isShorter = false;
             for (int size = Math.Max(1, steps.Count / 2); size >= 1 && Runs < runsMax; size /= 2)
-                isShorter |= LeaveOut(scenario, steps, size);
+                isShorter |= TryRemoveSteps(scenario, steps, size);
         }
         return Trim(scenario.With(steps));
     }
 
-    private bool LeaveOut(Scenario scenario, List<ScenarioStep> steps, int size)
+    private bool TryRemoveSteps(Scenario scenario, List<ScenarioStep> steps, int size)
     {
         bool isShorter = false;
         for (int start = Math.Max(0, steps.Count - size); start >= 0 && Runs < runsMax;)
         {
             int count = Math.Min(size, steps.Count - start);
-            List<ScenarioStep> fewer = [.. steps[..start], .. steps[(start + count)..]];
-            if (count > 0 && Fails(scenario.With(fewer)))
+            List<ScenarioStep> candidate = [.. steps[..start], .. steps[(start + count)..]];
+            if (count > 0 && Fails(scenario.With(candidate)))
             {
                 steps.RemoveRange(start, count);
                 isShorter = true;

@@ -54,8 +54,8 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
         }
         if (node.Machine is not TMachine machine || !ReferenceEquals(_requests, node.Requests))
             return false;
-        trust?.Answered();
-        if (trust is { IsGiven: false })
+        trust?.OnResponse();
+        if (trust is { IsTrusted: false })
             return false;
         read(machine);
         return true;

@@ -59,9 +59,9 @@ public sealed class Simulation(Func<Workload> workload)
             undecided += result.IsUndecided ? 1UL : 0;
             if (result.Failure is not { } failure)
                 continue;
-            Scenario story = Shrink(Scenario(seed));
+            Scenario shrunk = Shrink(Scenario(seed));
             throw new SimulationException(string.Create(
-                CultureInfo.InvariantCulture, $"Seed {seed} failed: {failure}\nThe shortest failing scenario:\n{story}"));
+                CultureInfo.InvariantCulture, $"Seed {seed} failed: {failure}\nThe shortest failing scenario:\n{shrunk}"));
         }
         if (undecided > 1 + ((last - first) / RunsPerUndecided))
             throw new SimulationException($"The checks of {undecided} runs reached their limit without a verdict, so these runs prove nothing.");
@@ -73,7 +73,7 @@ public sealed class Simulation(Func<Workload> workload)
     public Scenario Shrink(Scenario scenario, int runsMax = ShrinkRunsMax)
     {
         ArgumentNullException.ThrowIfNull(scenario);
-        bool Fails(Scenario tried) => Run(tried).Failure is not null;
+        bool Fails(Scenario candidate) => Run(candidate).Failure is not null;
         return Fails(scenario) ? new ScenarioShrinker(Fails, runsMax).Shrink(scenario) : scenario;
     }
 }

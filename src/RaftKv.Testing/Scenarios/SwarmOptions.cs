@@ -21,7 +21,7 @@ public sealed class SwarmOptions
 
     /// <summary>The build that the members start with. Each build supports the log formats of the previous one, and one newer format.</summary>
     /// <value>1 to 3; default 1.</value>
-    public int Build { get; init; } = Builds.First;
+    public int Build { get; init; } = SimulatedBuilds.First;
 
     /// <summary>How often members compare their states.</summary>
     /// <value>Ticks; default 0: never.</value>
@@ -33,7 +33,7 @@ public sealed class SwarmOptions
 
     /// <summary>Entry bytes that a member keeps in memory (<see cref="Scenario.EntryWindowBytes"/>).</summary>
     /// <value>Bytes; default 1 MiB.</value>
-    public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.UsualEntryWindowBytes;
+    public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.DefaultEntryWindowBytes;
 
     /// <summary>Faults per second of virtual time, by the first word of their steps. Faults that are not listed do not occur.</summary>
     public required IReadOnlyDictionary<string, double> FaultsPerSecond { get; init; }
@@ -54,19 +54,19 @@ public sealed class SwarmOptions
         // Some runs have no faults at all, because then everything must succeed.
         if (random.Chance(0.02))
             faults.Clear();
-        SwarmOptions drawn = new()
+        SwarmOptions options = new()
         {
             Members = random.NextDouble() switch { < 0.70 => 3, < 0.90 => 5, < 0.94 => 1, < 0.97 => 2, _ => 4 },
             RunMicros = 4_000_000 + random.Next(8_000_000),
             ActionsPerSecond = 10 + (random.NextDouble() * 40),
-            Build = Builds.First + random.Next(Builds.Last),
+            Build = SimulatedBuilds.First + random.Next(SimulatedBuilds.Last),
             AttestationTicks = random.NextDouble() switch { < 0.4 => 0, < 0.7 => 20 + random.Next(40), _ => 1 + random.Next(5) },
             HoldsFormat = random.Chance(0.25),
-            EntryWindowBytes = random.Chance(0.3) ? random.Next(4096) : SimulatedClusterOptions.UsualEntryWindowBytes,
+            EntryWindowBytes = random.Chance(0.3) ? random.Next(4096) : SimulatedClusterOptions.DefaultEntryWindowBytes,
             FaultsPerSecond = faults,
         };
-        if (drawn.HoldsFormat)
+        if (options.HoldsFormat)
             faults["activate"] = 0.1 + (random.NextDouble() * 0.4);
-        return drawn;
+        return options;
     }
 }

@@ -86,7 +86,7 @@ public abstract class Workload
     protected bool IsDamaged(SimulatedNode node) => Run.IsDamaged(node);
 
     /// <summary>Starts tracking whether a member's responses can be trusted.</summary>
-    internal StateTrust Trust(SimulatedNode node) => Run.Trust(node);
+    internal StateTrust TrackTrust(SimulatedNode node) => Run.TrackTrust(node);
 
     /// <summary>Lets virtual time pass.</summary>
     /// <param name="micros">Microseconds.</param>
@@ -96,15 +96,15 @@ public abstract class Workload
     internal SimulatedCluster Cluster => Run.Cluster;
 
     /// <summary>Fails the run if a task that nobody awaits throws.</summary>
-    internal void Guard(Task task) => _ = Run.GuardAsync(task);
+    internal void FailRunOnError(Task task) => _ = Run.GuardAsync(task);
 
     /// <summary>
     /// Whether some seeds use <see cref="ProgressScenarios"/>. The workload must then support the actions <c>bulk</c> and <c>verify</c>.
     /// </summary>
     internal virtual bool ChecksProgress => false;
 
-    /// <inheritdoc cref="ScenarioRun.PatientRequestMicros"/>
-    internal long PatientRequestMicros => Run.PatientRequestMicros;
+    /// <inheritdoc cref="ScenarioRun.SlowDiskTimeoutMicros"/>
+    internal long SlowDiskTimeoutMicros => Run.SlowDiskTimeoutMicros;
 
     /// <inheritdoc cref="ProgressCheck.DamageFound"/>
     internal void DamageFound(SimulatedNode node, Func<bool> isRepaired) => Run.DamageFound(node, isRepaired);
@@ -125,19 +125,19 @@ public abstract class Workload
     internal virtual bool IsFinishing => false;
 
     /// <summary>What <see cref="IsSettled"/> last waited for, or null.</summary>
-    internal string? Unsettled { get; set; }
+    internal string? WaitingFor { get; set; }
 
     /// <inheritdoc cref="Scenario.StoreFeatures"/>
     internal StoreFeatures StoreFeatures => Run.StoreFeatures;
 
     /// <summary>Whether any member's state has been silently corrupted in this run.</summary>
-    internal bool WasDistorted => Run.WasDistorted;
+    internal bool HasEverDiverged => Run.HasEverDiverged;
 
     /// <summary>The length of a tick on an accurate clock.</summary>
     internal long TickMicros => Run.Cluster.Options.TickMicros;
 
     /// <summary>Returns the log formats that a build supports.</summary>
-    internal LogFormatRange Formats(int build) => Builds.Formats(build, FormatMin, FormatMax);
+    internal LogFormatRange Formats(int build) => SimulatedBuilds.Formats(build, FormatMin, FormatMax);
 
     internal void Attach(ScenarioRun run) => _run = run;
 }

@@ -30,7 +30,7 @@ internal sealed class ErasureRun(KeyValueWorkload workload)
     public static Scenario Extend(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("erasures");
-        if (!random.Chance(scenario.Build == Builds.Last ? 0.5 : 0.1))
+        if (!random.Chance(scenario.Build == SimulatedBuilds.Last ? 0.5 : 0.1))
             return scenario;
         List<ScenarioStep> steps = [.. scenario.Steps];
         void Add(long at, FormattableString words) => steps.Add(new ScenarioStep(at, FormattableString.Invariant(words)));
@@ -41,11 +41,11 @@ internal sealed class ErasureRun(KeyValueWorkload workload)
         for (long at = 1_000_000 + random.Next(3_000_000L); at < scenario.RunMicros; at += 1 + random.Next(5_000_000L))
         {
             Add(at, $"do x{steps.Count} {Member()} erase");
-            (int victim, long cut) = (Member(), at + random.Next(600_000L));
+            (int victim, long powerCutAt) = (Member(), at + random.Next(600_000L));
             if (!cutsPower)
                 continue;
-            Add(cut, $"{(random.Chance(0.5) ? "power" : "storepower")} {victim} {1 + random.Next(40)}");
-            Add(cut + 1 + random.Next(1_500_000L), $"start {victim}");
+            Add(powerCutAt, $"{(random.Chance(0.5) ? "power" : "storepower")} {victim} {1 + random.Next(40)}");
+            Add(powerCutAt + 1 + random.Next(1_500_000L), $"start {victim}");
         }
         return scenario.With([.. steps.Where(step => step.AtMicros < scenario.RunMicros).OrderBy(static step => step.AtMicros)]);
     }
@@ -55,45 +55,46 @@ internal sealed class ErasureRun(KeyValueWorkload workload)
     {
         (string key, string value) = ($"secret/{marker}", marker + new string('x', (int)padding));
         // A page may store the beginning of a key apart from its rest.
-        byte[] sought = Encoding.ASCII.GetBytes(marker[4..]);
+        byte[] pattern = Encoding.ASCII.GetBytes(marker[4..]);
         int proposals = 0;
-        void Count(ReadOnlyMemory<byte> command) => proposals += command.Span.IndexOf(sought) >= 0 ? 1 : 0;
+        void Count(ReadOnlyMemory<byte> command) => proposals += command.Span.IndexOf(pattern) >= 0 ? 1 : 0;
         workload.Cluster.Proposing += Count;
-        StoreAnswer? end = await workload.CallAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
+        StoreAnswer? deletion = await workload.CallAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
             ? null
             : await workload.CallAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
         workload.Cluster.Proposing -= Count;
-        if (end is { Succeeded: true })
-            _secrets.Add((sought, end.Revision, WasRetried: proposals > 2));
+        if (deletion is { Succeeded: true })
+            _secrets.Add((pattern, deletion.Revision, WasRetried: proposals > 2));
     }
 
     public async Task EraseAsync(SimulatedNode node)
     {
         if (!node.IsWorking)
             return;
-        StateTrust trust = workload.Trust(node);
+        StateTrust trust = workload.TrackTrust(node);
         Task<ErasureStatus> erasing = workload.Store(node).EraseAsync(TimeSpan.FromSeconds(5));
-        await KeyValueWorkload.AwaitAsync(erasing, node).ConfigureAwait(false);
-        if (!erasing.IsCompleted || erasing.Exception?.InnerException is RaftKvException or ObjectDisposedException || !trust.IsGiven)
+        await KeyValueWorkload.WaitOrExitAsync(erasing, node).ConfigureAwait(false);
+        if (!erasing.IsCompleted || erasing.Exception?.InnerException is RaftKvException or ObjectDisposedException || !trust.IsTrusted)
             return;
         ErasureStatus status = await erasing.ConfigureAwait(false);
-        IEnumerable<SimulatedNode> done = workload.SoundMembers().Where(one => status.Members.Any(told => told.NodeId == one.Id && told.IsDone));
-        if (done.SelectMany(member => Search(member, status.Revision)).FirstOrDefault() is { } found)
+        IEnumerable<SimulatedNode> done = workload.TrustedMembers().Where(
+            member => status.Members.Any(report => report.NodeId == member.Id && report.IsDone));
+        if (done.SelectMany(member => FindSecrets(member, status.Revision)).FirstOrDefault() is { } found)
             throw new SimulationException(found);
     }
 
     /// <summary>Whether every sound member has finished the last erasure that was requested, even if its caller has crashed.</summary>
     public bool IsSettled()
     {
-        if (workload.SoundMembers().FirstOrDefault() is not { } any)
+        if (workload.TrustedMembers().FirstOrDefault() is not { } member)
             return true;
         // The watches learn of a revision without changes only with the next change.
-        if (Machine(any).Erasure.Requested == Machine(any).Store.Revision && !_isWriting)
-            workload.Guard(WriteAsync(any));
-        return Machine(any).Erasure.Pending == 0 && (Revision == 0 || workload.SoundMembers().All(IsDone));
+        if (Machine(member).Erasure.RequestedRevision == Machine(member).Store.Revision && !_isWriting)
+            workload.FailRunOnError(WriteAsync(member));
+        return Machine(member).Erasure.PendingRevision == 0 && (Revision == 0 || workload.TrustedMembers().All(IsDone));
     }
 
-    public IEnumerable<string> Judge() => workload.SoundMembers().SelectMany(node => Search(node, Machine(node).Erasure.Revision));
+    public IEnumerable<string> FindViolations() => workload.TrustedMembers().SelectMany(node => FindSecrets(node, Machine(node).Erasure.Revision));
 
     private static KeyValueStateMachine Machine(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
 
@@ -115,10 +116,10 @@ internal sealed class ErasureRun(KeyValueWorkload workload)
     }
 
     // A distorted state may have kept a secret. The simulated log store cannot erase, and members report that.
-    private IEnumerable<string> Search(SimulatedNode node, long revision)
+    private IEnumerable<string> FindSecrets(SimulatedNode node, long revision)
     {
-        SimulatedDisk disk = node.Disk.Flushed();
-        return workload.WasDistorted ? [] :
+        SimulatedDisk disk = node.Disk.CopyFlushed();
+        return workload.HasEverDiverged ? [] :
             from path in disk.Files()
             where path != SimulatedLogStore.Path
             let content = disk.ReadFile(path)

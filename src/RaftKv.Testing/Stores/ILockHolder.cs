@@ -7,5 +7,5 @@ internal interface ILockHolder
     long Token { get; }
 
     /// <summary>Whether the client may currently assume that it holds the lock.</summary>
-    bool Holds { get; }
+    bool HoldsLock { get; }
 }

@@ -27,17 +27,17 @@ public sealed class KeyValueWorkload : Workload
     private const long RetryMicros = 100_000;
     private const long LockMicros = 40_000;
     private const int FencedWrites = 3;
-    private const long LookMicros = 150_000;
+    private const long PollMicros = 150_000;
 
     // A checkpoint about every dozen writes lets crashes interrupt them. Without a reserve, pages are reused sooner, which exposes bugs in their
     // reuse.
-    private static readonly MvccOptions Files = new()
+    private static readonly MvccOptions StoreOptions = new()
     {
         PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0,
     };
 
     // Every second member treats its store as larger than memory, so that members hold the same data in different files.
-    private static readonly MvccOptions FilesOfLarge = new()
+    private static readonly MvccOptions LargeStoreOptions = new()
     {
         PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0, SettledBytesMax = 0,
     };
@@ -45,7 +45,7 @@ public sealed class KeyValueWorkload : Workload
     private readonly SortedDictionary<NodeId, (IRaftNode Requests, KeyValueStore Store)> _stores = [];
     private readonly SortedDictionary<string, string?> _lastSeen = new(StringComparer.Ordinal);
     private readonly List<StoreWatcher> _watchers = [];
-    private readonly List<HeldView> _views = [];
+    private readonly List<LongLivedRead> _views = [];
     private readonly Dictionary<string, ILockHolder> _holders = [];
     private readonly SplittableRandom _random = new(0x7761746368);
     private long _lastRevision = 1;
@@ -60,7 +60,7 @@ public sealed class KeyValueWorkload : Workload
     public History History { get; } = new();
 
     /// <inheritdoc/>
-    protected override int FormatMax => Builds.KeyValueFormatMax;
+    protected override int FormatMax => SimulatedBuilds.KeyValueFormatMax;
 
     internal override bool ChecksProgress => true;
 
@@ -82,17 +82,17 @@ public sealed class KeyValueWorkload : Workload
 
     /// <inheritdoc/>
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
-        new KeyValueStateMachine(directory, member.Value % 2 == 0 ? FilesOfLarge : Files, wakesWatchesInline: true)
+        new KeyValueStateMachine(directory, member.Value % 2 == 0 ? LargeStoreOptions : StoreOptions, wakesWatchesInline: true)
         {
             SessionsMax = StoreFeatureSetup.SessionsMax(StoreFeatures),
-            TidySteps = member.Value % 3 == 0 ? 64 : 4,
+            CleanupSteps = member.Value % 3 == 0 ? 64 : 4,
         };
 
     /// <inheritdoc/>
     public override void Close(NodeId member, IStateMachine machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        foreach (HeldView view in _views.Where(view => view.Member == member))
+        foreach (LongLivedRead view in _views.Where(view => view.Member == member))
             view.Dispose();
         _views.RemoveAll(view => view.Member == member);
         _backups?.Close(member);
@@ -124,31 +124,32 @@ public sealed class KeyValueWorkload : Workload
             ["backup", .. var step] => BackupAsync(step, node, random),
             ["app", .. var step] when Application is not null => Application.ActAsync(step, node, random),
             ["open"] => OpenAccountsAsync(client, node),
-            ["outcome", var kind, var number] => Outcomes.ActAsync(client, node, kind, Number(number), random),
+            ["outcome", var kind, var number] => Outcomes.ActAsync(client, node, kind, ParseLong(number), random),
             ["put", var key, var value] => CallAsync(client, node, $"put {key} {value}"),
             ["del", var key] => CallAsync(client, node, $"del {key}"),
             ["get", var key] => CallAsync(client, node, $"get {key}"),
             ["stale", var key] => CallAsync(client, node, $"stale get {key}"),
-            ["look", var key] => CallAsync(client, node, $"txn {Seen(key)} ? get {key} : get pair/{key} ; get {key}"),
+            ["look", var key] => CallAsync(client, node, $"txn {LastSeenGuard(key)} ? get {key} : get pair/{key} ; get {key}"),
             ["audit"] => CallAsync(client, node, $"{(random.Chance(0.3) ? "stale " : "")}range {Accounts} {AfterAccounts}"),
-            ["past", var back] => CallAsync(client, node, $"@{Back(back)} range a z"),
-            ["swap", var key, var value] => CallAsync(client, node, $"txn {Seen(key)} ? put {key} {value} : get {key}"),
+            ["past", var back] => CallAsync(client, node, $"@{PastRevision(back)} range a z"),
+            ["swap", var key, var value] => CallAsync(client, node, $"txn {LastSeenGuard(key)} ? put {key} {value} : get {key}"),
             ["both", var key, var value] => CallAsync(
-                client, node, $"txn {Seen(key)} ? get {key} ; put {key} {value} ; put pair/{key} {value} : del pair/{key}"),
-            ["transfer", var from, var to, var amount] => TransferAsync(client, node, from, to, Number(amount)),
+                client, node, $"txn {LastSeenGuard(key)} ? get {key} ; put {key} {value} ; put pair/{key} {value} : del pair/{key}"),
+            ["transfer", var from, var to, var amount] => TransferAsync(client, node, from, to, ParseLong(amount)),
             ["count", var counter] => CountAsync(client, node, counter),
-            ["lease", var id, var millis] => new LeaseHolder(this, Number(id), Number(millis)).HoldAsync(node, random),
-            ["expire", var name, var millis] => new ExpiringKey(this, name, Number(millis)).PutAsync(node, random),
-            ["mutex", var name, var id, var millis] => new LeaseLock(this, name, Number(id), Number(millis)).HoldAsync(node, random),
-            ["handle", var name, var millis] => HandleLock.ContendAsync(this, name, [node, After(node), After(After(node))], Number(millis), random),
+            ["lease", var id, var millis] => new LeaseHolder(this, ParseLong(id), ParseLong(millis)).HoldAsync(node, random),
+            ["expire", var name, var millis] => new ExpiringKeyClient(this, name, ParseLong(millis)).PutAsync(node, random),
+            ["mutex", var name, var id, var millis] => new LeaseLock(this, name, ParseLong(id), ParseLong(millis)).HoldAsync(node, random),
+            ["handle", var name, var millis] => LockHandleClient.ContendAsync(
+                this, name, [node, NextMember(node), NextMember(NextMember(node))], ParseLong(millis), random),
             ["lock", var name, var token] => LockAsync(client, node, name, token, random),
-            ["compact", var back] => CompactAsync(node, Back(back)),
-            ["secret", var marker, var padding] => Erasures.WriteSecretAsync(client, node, marker, Number(padding)),
+            ["compact", var back] => CompactAsync(node, PastRevision(back)),
+            ["secret", var marker, var padding] => Erasures.WriteSecretAsync(client, node, marker, ParseLong(padding)),
             ["erase"] => Erasures.EraseAsync(node),
             // The condition never holds, so the log grows and the store does not.
-            ["bulk", var bytes] => CallAsync(client, node, $"txn bulk=set ? put bulk {Incompressible(random, Number(bytes))} :"),
+            ["bulk", var bytes] => CallAsync(client, node, $"txn bulk=set ? put bulk {Incompressible(random, ParseLong(bytes))} :"),
             ["verify"] => VerifyAsync(node),
-            ["hold", var millis] => HoldAsync(node, NowMicros + (1000 * Number(millis))),
+            ["hold", var millis] => KeepViewOpenAsync(node, NowMicros + (1000 * ParseLong(millis))),
             _ => throw new FormatException($"'{words}' is not a valid client action."),
         };
     }
@@ -170,17 +171,17 @@ public sealed class KeyValueWorkload : Workload
     public override bool IsSettled()
     {
         if (_finishing is null && Application is not null)
-            Guard(_finishing = Application.FinishAsync());
+            FailRunOnError(_finishing = Application.FinishAsync());
         if (_finishing is { IsCompletedSuccessfully: false })
             return false;
         long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
-        Unsettled = !Erasures.IsSettled() ? "an erasure"
-            : _watchers.Find(watcher => watcher.Next != revision + 1) is { } behind ? $"a watch that expects revision {behind.Next}"
-            : !HaveLeasesEnded() ? "leases to expire"
-            : _backups?.IsSettled() == false ? "a backup"
-            : !SoundMembers().All(node => StoreFeatureSetup.IsHistoryBounded(Machine(node).Store, StoreFeatures)) ? "a compaction"
+        WaitingFor = !Erasures.IsSettled() ? "an erasure"
+            : _watchers.Find(watcher => watcher.NextRevision != revision + 1) is { } behind ? $"a watch that expects revision {behind.NextRevision}"
+            : !HaveLeasesExpired() ? "leases to expire"
+            : _backups?.IsFullySaved() == false ? "a backup"
+            : !TrustedMembers().All(node => StoreFeatureSetup.IsHistoryBounded(Machine(node).Store, StoreFeatures)) ? "a compaction"
             : null;
-        return Unsettled is null;
+        return WaitingFor is null;
     }
 
     /// <inheritdoc/>
@@ -194,24 +195,24 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     public override IReadOnlyList<string> Judge()
     {
-        List<string> breaches = [.. Erasures.Judge()];
+        List<string> violations = [.. Erasures.FindViolations()];
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
-            Record(State(node));
-            breaches.AddRange([.. KeysLeft(node, LeaseLock.Prefix), .. KeysLeft(node, ExpiringKey.Prefix)]);
-            breaches.AddRange(Outcomes.Judge(Machine(node).Store));
-            if (!WasDistorted && !HasQuota)
-                breaches.AddRange(StoreFeatureSetup.JudgeHistory(Machine(node).Store, Compacted));
-            breaches.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
+            Record(CaptureState(node));
+            violations.AddRange([.. FindLeftoverKeys(node, LeaseLock.Prefix), .. FindLeftoverKeys(node, ExpiringKeyClient.Prefix)]);
+            violations.AddRange(Outcomes.FindViolations(Machine(node).Store));
+            if (!HasEverDiverged && !HasQuota)
+                violations.AddRange(StoreFeatureSetup.CheckHistory(Machine(node).Store, Compacted));
+            violations.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
         const long Total = StoreActions.Accounts * StoreActions.OpeningBalance;
-        IHistoryChecker[] more = [new TransferSum(Accounts, Total), new CounterTotal(Counters), new LockSafety(Locks, Fenced)];
+        IHistoryChecker[] extraCheckers = [new TransferSum(Accounts, Total), new CounterTotal(Counters), new LockSafety(Locks, Fenced)];
         IReadOnlyList<IHistoryChecker> all = HistoryCheckers.All;
-        IReadOnlyList<string> found = HistoryCheckers.Check(History, [.. all, .. more]);
+        IReadOnlyList<string> found = HistoryCheckers.Check(History, [.. all, .. extraCheckers]);
         IsUndecided = all.OfType<LinearizableCalls>().Any(calls => calls.Undecided > 0);
-        if (breaches.Count + found.Count == 0)
-            _backups?.Judge();
-        return [.. breaches, .. found];
+        if (violations.Count + found.Count == 0)
+            _backups?.Verify();
+        return [.. violations, .. found];
     }
 
     /// <inheritdoc/>
@@ -220,10 +221,11 @@ public sealed class KeyValueWorkload : Workload
         // The leader serves the leases and saves the backups. Any member can become the leader, so each needs an open store.
         if (node is { IsWorking: true })
             _ = Store(node);
-        _backups?.Look();
+        _backups?.UpdateTrust();
     }
 
-    internal override Scenario Extend(Scenario scenario) => ErasureRun.Extend(ExpiringKey.Extend(OutcomeSteps.Extend(BackupRun.Extend(scenario))));
+    internal override Scenario Extend(Scenario scenario) =>
+        ErasureRun.Extend(ExpiringKeyClient.Extend(OutcomeSteps.Extend(BackupRun.Extend(scenario))));
 
     internal override void Poll(string? fault) => Application?.Poll(fault);
 
@@ -238,7 +240,7 @@ public sealed class KeyValueWorkload : Workload
         await (store.Backups?.SaveLastAsync(timeout) ?? Task.CompletedTask).ConfigureAwait(false);
     }
 
-    internal void Record(Func<long, HistoryEvent> happened) => History.Add(happened(NowMicros));
+    internal void Record(Func<long, HistoryEvent> createEvent) => History.Add(createEvent(NowMicros));
 
     internal Task PauseAsync(long micros) => DelayAsync(micros);
 
@@ -248,26 +250,29 @@ public sealed class KeyValueWorkload : Workload
     internal double FastestClock => Nodes.Min(node => node.Conditions.TickMicros) / (double)TickMicros;
 
     /// <summary>Whether every member's state is trusted.</summary>
-    internal bool AreAllSound => Nodes.All(node => Trust(node).IsGiven);
+    internal bool AreAllTrusted => Nodes.All(node => TrackTrust(node).IsTrusted);
 
     /// <summary>Whether no running member has damaged files.</summary>
     internal bool AreAllReadable => !Nodes.Any(node => node.IsWorking && IsDamaged(node));
 
     /// <summary>Returns the working members whose state is trusted.</summary>
-    internal IEnumerable<SimulatedNode> SoundMembers() => Nodes.Where(node => node.IsWorking && !IsDamaged(node) && Trust(node).IsGiven);
+    internal IEnumerable<SimulatedNode> TrustedMembers() => Nodes.Where(node => node.IsWorking && !IsDamaged(node) && TrackTrust(node).IsTrusted);
 
     /// <summary>Records that a client has acquired a lock, and checks mutual exclusion and the order of fencing tokens.</summary>
-    internal void Take(string name, ILockHolder holder)
+    internal void RecordLockAcquired(string name, ILockHolder holder)
     {
-        if (_holders.TryGetValue(name, out ILockHolder? before))
+        if (_holders.TryGetValue(name, out ILockHolder? previous))
         {
-            if (before.Holds)
+            if (previous.HoldsLock)
             {
                 throw new SimulationException(
-                    $"Lock {name} has two holders: the previous holder, with token {before.Token}, may still consider the lock held.");
+                    $"Lock {name} has two holders: the previous holder, with token {previous.Token}, may still consider the lock held.");
             }
-            if (holder.Token <= before.Token)
-                throw new SimulationException($"Fencing tokens of lock {name} must increase, but token {holder.Token} follows token {before.Token}.");
+            if (holder.Token <= previous.Token)
+            {
+                throw new SimulationException(
+                    $"Fencing tokens of lock {name} must increase, but token {holder.Token} follows token {previous.Token}.");
+            }
         }
         _holders[name] = holder;
     }
@@ -275,13 +280,13 @@ public sealed class KeyValueWorkload : Workload
     internal long Draw(long max) => 1 + _random.Next(max);
 
     /// <summary>Returns the next member, wrapping around.</summary>
-    internal SimulatedNode After(SimulatedNode node) => Nodes[(int)(node.Id.Value % Nodes.Count)];
+    internal SimulatedNode NextMember(SimulatedNode node) => Nodes[(int)(node.Id.Value % Nodes.Count)];
 
     /// <summary>Returns the store of a member's current process, and opens it if necessary.</summary>
     internal KeyValueStore Store(SimulatedNode node)
     {
-        if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) known) && known.Requests == node.Requests)
-            return known.Store;
+        if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) cached) && cached.Requests == node.Requests)
+            return cached.Store;
         KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Options(node, _backups?.Site.Target.Keys.ForNextProcess()));
         StoreFeatureSetup.LimitResponses(Machine(node), StoreFeatures);
         _stores[node.Id] = (node.Requests!, store);
@@ -291,7 +296,7 @@ public sealed class KeyValueWorkload : Workload
     // The small watch cache holds only some of the events that a watch has missed.
     private KeyValueStoreOptions Options(SimulatedNode node, (string? Current, string? Previous)? keys) => new()
     {
-        RequestTimeout = StoreFeatureSetup.RequestTimeout(StoreFeatures, PatientRequestMicros),
+        RequestTimeout = StoreFeatureSetup.RequestTimeout(StoreFeatures, SlowDiskTimeoutMicros),
         HistoryBytesMax = HasHistoryBound ? StoreFeatureSetup.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
         StoreBytesMax = Application?.StoreBytesMax ?? 0,
@@ -307,20 +312,20 @@ public sealed class KeyValueWorkload : Workload
         if (step is ["on", var streams, .. var keys])
             _backups = new BackupRun(this, canSeek: streams == "seeks", keys.FirstOrDefault(), StoreFeatureSetup.SessionsMax(StoreFeatures));
         else
-            _backups?.Act(step, node, Store(node), random);
+            _backups?.RunAction(step, node, Store(node), random);
         return Task.CompletedTask;
     }
 
     // The leader expires the leases, and any member can become the leader, so each needs an open store.
-    private bool HaveLeasesEnded()
+    private bool HaveLeasesExpired()
     {
-        bool haveEnded = true;
+        bool haveExpired = true;
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
             _ = Store(node);
-            haveEnded &= !LeaseHolder.HasAny(Machine(node).Store);
+            haveExpired &= !LeaseHolder.HasAny(Machine(node).Store);
         }
-        return haveEnded;
+        return haveExpired;
     }
 
     private static KeyValueStateMachine Machine(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
@@ -328,42 +333,42 @@ public sealed class KeyValueWorkload : Workload
     private static string Incompressible(SplittableRandom random, long length) =>
         string.Concat(Enumerable.Range(0, (int)length / 16).Select(_ => random.NextUInt64().ToString("x16", CultureInfo.InvariantCulture)));
 
-    private static long Number(string word) => long.Parse(word, CultureInfo.InvariantCulture);
+    private static long ParseLong(string word) => long.Parse(word, CultureInfo.InvariantCulture);
 
-    private static Func<long, HistoryEvent> State(SimulatedNode node)
+    private static Func<long, HistoryEvent> CaptureState(SimulatedNode node)
     {
         using MvccReadTransaction snapshot = Machine(node).Store.BeginRead();
         snapshot.TryHash(0, out uint hash);
         Storage.Mvcc.RangeResult all = snapshot.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1] });
         KeyValuePair<string, string>[] pairs =
         [
-            .. all.Items.Select(pair => KeyValuePair.Create(Text(pair.Key), Text(pair.Value))).Where(pair => !LeaseLock.Owns(pair.Key)),
+            .. all.Items.Select(pair => KeyValuePair.Create(Text(pair.Key), Text(pair.Value))).Where(pair => !LeaseLock.IsExcludedKey(pair.Key)),
         ];
         long revision = snapshot.Revision;
         return at => new MemberState(at, FormattableString.Invariant($"n{node.Id}"), revision, hash, pairs);
     }
 
     // All leases have expired by now, so their keys must be gone.
-    private static string[] KeysLeft(SimulatedNode node, string prefix)
+    private static string[] FindLeftoverKeys(SimulatedNode node, string prefix)
     {
         using MvccReadTransaction snapshot = Machine(node).Store.BeginRead();
         KeyRange keys = KeyRange.Prefix(prefix);
-        Storage.Mvcc.RangeResult left = snapshot.Range(new RangeQuery { Key = keys.Start, RangeEnd = keys.End!.Value });
-        return [.. left.Items.Select(pair => $"member {node.Id}: {Text(pair.Key)} outlived its lease")];
+        Storage.Mvcc.RangeResult leftover = snapshot.Range(new RangeQuery { Key = keys.Start, RangeEnd = keys.End!.Value });
+        return [.. leftover.Items.Select(pair => $"member {node.Id}: {Text(pair.Key)} outlived its lease")];
     }
 
     private static string Text(ReadOnlyMemory<byte> bytes) => System.Text.Encoding.UTF8.GetString(bytes.Span);
 
     private StoreWatcher Watch(string name, string pauseMicros)
     {
-        StoreWatcher watcher = new(name, this, Number(pauseMicros));
+        StoreWatcher watcher = new(name, this, ParseLong(pauseMicros));
         _watchers.Add(watcher);
         return watcher;
     }
 
-    private long Back(string revisions) => Math.Max(1, _lastRevision - Number(revisions));
+    private long PastRevision(string revisions) => Math.Max(1, _lastRevision - ParseLong(revisions));
 
-    private string Seen(string key) => $"{key}={_lastSeen.GetValueOrDefault(key) ?? "-"}";
+    private string LastSeenGuard(string key) => $"{key}={_lastSeen.GetValueOrDefault(key) ?? "-"}";
 
     // Makes a call and records it in the history. Returns null if there was no trusted response.
     internal async Task<StoreAnswer?> CallAsync(string client, SimulatedNode node, string text)
@@ -371,51 +376,51 @@ public sealed class KeyValueWorkload : Workload
         StoreCall call = StoreCall.Parse(text);
         if (!node.IsWorking)
             return null;
-        StateTrust trust = Trust(node);
+        StateTrust trust = TrackTrust(node);
         Record(at => new CallStarted(at, client, call));
-        Task<StoreAnswer> asked = StoreCalls.AskAsync(Store(node), call);
+        Task<StoreAnswer> request = StoreCalls.AskAsync(Store(node), call);
         // Many calls fail while members restart, so inspect the exception instead of rethrowing it.
-        await AwaitAsync(asked, node).ConfigureAwait(false);
-        if (!asked.IsCompletedSuccessfully)
+        await WaitOrExitAsync(request, node).ConfigureAwait(false);
+        if (!request.IsCompletedSuccessfully)
         {
-            if (asked.Exception?.InnerException is RaftKvException { InnerException: StorageCorruptException } && node.IsWorking)
+            if (request.Exception?.InnerException is RaftKvException { InnerException: StorageCorruptException } && node.IsWorking)
                 DamageFound(node);
-            bool mayHaveHappened = asked.IsCompleted ? MayHaveHappened(asked.Exception!.InnerException!, call, trust) : !call.IsReadOnly;
-            Record(at => Refused(at, mayHaveHappened));
+            bool mayHaveHappened = request.IsCompleted ? MayHaveHappened(request.Exception!.InnerException!, call, trust) : !call.IsReadOnly;
+            Record(at => FailureEvent(at, mayHaveHappened));
             return null;
         }
-        StoreAnswer answer = await asked.ConfigureAwait(false);
-        trust.Answered();
-        Record(at => trust.IsGiven ? new CallAnswered(at, client, answer) : Refused(at, !call.IsReadOnly));
-        if (!trust.IsGiven)
+        StoreAnswer response = await request.ConfigureAwait(false);
+        trust.OnResponse();
+        Record(at => trust.IsTrusted ? new CallAnswered(at, client, response) : FailureEvent(at, !call.IsReadOnly));
+        if (!trust.IsTrusted)
             return null;
-        Learn(call, answer);
-        Cluster.Exercised?.Invoke(Feature.Keys);
-        return answer;
+        RecordResponse(call, response);
+        Cluster.FeatureExercised?.Invoke(Feature.Keys);
+        return response;
 
-        HistoryEvent Refused(long at, bool mayHaveHappened) =>
-            mayHaveHappened && !trust.IsGiven ? new CallMisled(at, client) : new CallFailed(at, client, mayHaveHappened);
+        HistoryEvent FailureEvent(long at, bool mayHaveHappened) =>
+            mayHaveHappened && !trust.IsTrusted ? new CallMisled(at, client) : new CallFailed(at, client, mayHaveHappened);
     }
 
     // Waits for the task, or until the member's process is gone. In that case the task may never complete.
-    internal static async Task AwaitAsync(Task asked, SimulatedNode node)
+    internal static async Task WaitOrExitAsync(Task request, SimulatedNode node)
     {
-        TaskCompletionSource over = new();
-        void End() => over.TrySetResult();
-        node.Gone += End;
-        _ = asked.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-        await over.Task.ConfigureAwait(false);
-        node.Gone -= End;
+        TaskCompletionSource finished = new();
+        void End() => finished.TrySetResult();
+        node.ProcessExited += End;
+        _ = request.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        await finished.Task.ConfigureAwait(false);
+        node.ProcessExited -= End;
     }
 
     // Whether a failed call may have taken effect. An exception that the store must never throw fails the run.
-    private bool MayHaveHappened(Exception refused, StoreCall call, StateTrust trust)
+    private bool MayHaveHappened(Exception error, StoreCall call, StateTrust trust)
     {
-        bool? mayHaveHappened = refused switch
+        bool? mayHaveHappened = error switch
         {
             SimulationException => null,
-            _ when !trust.IsGiven => !call.IsReadOnly,
-            RaftKvException known => known.Outcome != WriteOutcome.NotApplied && !call.IsReadOnly,
+            _ when !trust.IsTrusted => !call.IsReadOnly,
+            RaftKvException storeError => storeError.Outcome != WriteOutcome.NotApplied && !call.IsReadOnly,
             CompactedException { DroppedKey: { } key } dropped when dropped.RequestedRevision == call.AtRevision
                 && (key.StartsWith(Backups.BackupActions.CachePrefix, StringComparison.Ordinal)
                     || key.StartsWith(Objects.ObjectKeys.Root, StringComparison.Ordinal)) => false,
@@ -425,19 +430,19 @@ public sealed class KeyValueWorkload : Workload
             _ => null,
         };
         if (mayHaveHappened is null)
-            ExceptionDispatchInfo.Throw(refused);
+            ExceptionDispatchInfo.Throw(error);
         return mayHaveHappened.Value;
     }
 
-    private void Learn(StoreCall call, StoreAnswer answer)
+    private void RecordResponse(StoreCall call, StoreAnswer response)
     {
-        _lastRevision = Math.Max(_lastRevision, answer.Revision);
+        _lastRevision = Math.Max(_lastRevision, response.Revision);
         if (call is { IsTransaction: false, IsLinearizable: true, Then: [{ Kind: StoreStepKind.Get } get] })
-            _lastSeen[get.Key] = answer.Results[0] == StoreAnswer.Value(null) ? null : answer.Results[0];
+            _lastSeen[get.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
         else if (call is { IsTransaction: false, Then: [{ Kind: StoreStepKind.Put } put] })
             _lastSeen[put.Key] = put.Text;
-        else if (call is { Else: [{ Kind: StoreStepKind.Get } seen] } && !answer.Succeeded)
-            _lastSeen[seen.Key] = answer.Results[0] == StoreAnswer.Value(null) ? null : answer.Results[0];
+        else if (call is { Else: [{ Kind: StoreStepKind.Get } seen] } && !response.Succeeded)
+            _lastSeen[seen.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
     }
 
     private async Task OpenAccountsAsync(string client, SimulatedNode node)
@@ -447,7 +452,7 @@ public sealed class KeyValueWorkload : Workload
         while (await CallAsync(client, node, $"txn {Accounts}0=- ? {puts} :").ConfigureAwait(false) is null)
         {
             await DelayAsync(RetryMicros).ConfigureAwait(false);
-            node = After(node);
+            node = NextMember(node);
         }
     }
 
@@ -457,10 +462,10 @@ public sealed class KeyValueWorkload : Workload
         if (seen is null || from == to)
             return;
         Dictionary<string, string> balances = new(StoreAnswer.Pairs(seen.Results[0]));
-        if (balances.Count == 0 || Number(balances[from]) < amount)
+        if (balances.Count == 0 || ParseLong(balances[from]) < amount)
             return;
         string change = FormattableString.Invariant(
-            $"put {from} {Number(balances[from]) - amount} ; put {to} {Number(balances[to]) + amount}");
+            $"put {from} {ParseLong(balances[from]) - amount} ; put {to} {ParseLong(balances[to]) + amount}");
         await CallAsync(client, node, $"txn {from}={balances[from]} {to}={balances[to]} ? {change} :").ConfigureAwait(false);
     }
 
@@ -470,9 +475,9 @@ public sealed class KeyValueWorkload : Workload
         if (seen is null)
             return;
         string before = seen.Results[0];
-        long after = 1 + (before == StoreAnswer.Value(null) ? 0 : Number(before));
-        string raise = FormattableString.Invariant($"txn {counter}={before} ? put {counter} {after} :");
-        await CallAsync(client, node, raise).ConfigureAwait(false);
+        long after = 1 + (before == StoreAnswer.Value(null) ? 0 : ParseLong(before));
+        string increment = FormattableString.Invariant($"txn {counter}={before} ? put {counter} {after} :");
+        await CallAsync(client, node, increment).ConfigureAwait(false);
     }
 
     // Acquires a lock, makes a few fenced writes, and releases it. If another client holds the lock, this breaks that hold instead. It also releases
@@ -480,19 +485,19 @@ public sealed class KeyValueWorkload : Workload
     private async Task LockAsync(string client, SimulatedNode node, string name, string token, SplittableRandom random)
     {
         string key = Locks + name;
-        StoreAnswer? taken = await CallAsync(client, node, $"txn {key}=- ? put {key} {token} : get {key}").ConfigureAwait(false);
-        if (taken is { Succeeded: false })
+        StoreAnswer? response = await CallAsync(client, node, $"txn {key}=- ? put {key} {token} : get {key}").ConfigureAwait(false);
+        if (response is { Succeeded: false })
         {
             await DelayAsync(random.Next(LockMicros)).ConfigureAwait(false);
-            token = taken.Results[0];
+            token = response.Results[0];
         }
         else
         {
-            for (int write = 1; taken is { Succeeded: true } && write <= FencedWrites; write++)
+            for (int write = 1; response is { Succeeded: true } && write <= FencedWrites; write++)
             {
                 await DelayAsync(random.Next(LockMicros)).ConfigureAwait(false);
                 string put = FormattableString.Invariant($"put {Fenced}{name} {token}.{write}");
-                taken = await CallAsync(client, node, $"txn {key}={token} ? {put} : get {key}").ConfigureAwait(false);
+                response = await CallAsync(client, node, $"txn {key}={token} ? {put} : get {key}").ConfigureAwait(false);
             }
             if (random.Chance(0.2))
                 return;
@@ -523,16 +528,16 @@ public sealed class KeyValueWorkload : Workload
     }
 
     // A reader's view must stay the same across writes, compactions and checkpoints.
-    private async Task HoldAsync(SimulatedNode node, long end)
+    private async Task KeepViewOpenAsync(SimulatedNode node, long end)
     {
-        HeldView view = new(node, Machine(node).Store);
+        LongLivedRead view = new(node, Machine(node).Store);
         _views.Add(view);
         try
         {
-            for (view.Look(); NowMicros < end && view.IsOpen; view.Look())
-                await DelayAsync(LookMicros).ConfigureAwait(false);
+            for (view.VerifyUnchanged(); NowMicros < end && view.IsOpen; view.VerifyUnchanged())
+                await DelayAsync(PollMicros).ConfigureAwait(false);
         }
-        catch (StorageException met) when (IsDamaged(node) || node.Disk.IsOff || met is StorageFailedException)
+        catch (StorageException error) when (IsDamaged(node) || node.Disk.IsOff || error is StorageFailedException)
         {
             // A read may fail because of injected damage, a power failure, or an earlier failed flush.
         }
@@ -543,12 +548,12 @@ public sealed class KeyValueWorkload : Workload
     internal async Task CompactAsync(SimulatedNode node, long revision)
     {
         _compacted = Math.Max(_compacted, revision);
-        StateTrust trust = Trust(node);
+        StateTrust trust = TrackTrust(node);
         try
         {
             await Store(node).CompactAsync(revision).ConfigureAwait(false);
         }
-        catch (Exception refused) when (!trust.IsGiven && refused is not SimulationException)
+        catch (Exception error) when (!trust.IsTrusted && error is not SimulationException)
         {
             // A member whose state the simulator has corrupted may fail in any way.
         }

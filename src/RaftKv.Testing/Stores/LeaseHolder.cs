@@ -18,7 +18,7 @@ namespace RaftKv.Testing.Stores;
 /// <param name="millis">The lease's time to live.</param>
 internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long millis)
 {
-    private const long LookMicros = 20_000;
+    private const long PollMicros = 20_000;
     private const long LateMicros = 300_000;
     private const long Never = -1L << 60;
     private const byte LeaseKind = 1;
@@ -29,15 +29,15 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
     private LogIndex? _seenAt;
 
     // The start of the last successful grant or renewal. _share scales the lifetime by the fastest clock, as a real holder must allow for drift.
-    private long _keptAt = Never;
-    private long _promisedMicros;
-    private double _share = 1;
+    private long _renewedAt = Never;
+    private long _grantedMicros;
+    private double _clockScale = 1;
 
     // Suspends the checks, because a diverged leader may expire leases wrongly.
-    private bool _isMisjudged;
+    private bool _isCheckSuspended;
 
     /// <summary>The time until which the holder may assume that the lease is alive.</summary>
-    public long LivesUntil => _keptAt + (long)(_promisedMicros * _share);
+    public long ValidUntil => _renewedAt + (long)(_grantedMicros * _clockScale);
 
     /// <summary>Whether a store still has any lease. At the end of a run, all must have expired.</summary>
     public static bool HasAny(MvccStore store)
@@ -48,52 +48,52 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
 
     public async Task HoldAsync(SimulatedNode node, SplittableRandom random)
     {
-        bool lives = await GrantAsync(node).ConfigureAwait(false);
-        for (int renewals = random.Next(6); lives && renewals > 0; renewals--)
+        bool isGranted = await GrantAsync(node).ConfigureAwait(false);
+        for (int renewals = random.Next(6); isGranted && renewals > 0; renewals--)
         {
             await WatchAsync(workload.Now + random.Next(millis * 900)).ConfigureAwait(false);
-            node = workload.After(node);
+            node = workload.NextMember(node);
             await KeepAliveAsync(node).ConfigureAwait(false);
         }
         // Renew at the deadline or slightly after it, to race with the expiry.
-        await WatchAsync(LivesUntil + random.Next(LateMicros)).ConfigureAwait(false);
-        await KeepAliveAsync(workload.After(node)).ConfigureAwait(false);
-        await WatchAsync(LivesUntil).ConfigureAwait(false);
+        await WatchAsync(ValidUntil + random.Next(LateMicros)).ConfigureAwait(false);
+        await KeepAliveAsync(workload.NextMember(node)).ConfigureAwait(false);
+        await WatchAsync(ValidUntil).ConfigureAwait(false);
     }
 
     public Task<bool> GrantAsync(SimulatedNode node) =>
-        AskAsync(node, leases => leases.GrantAsync(TimeSpan.FromMilliseconds(millis), id));
+        TryCallAsync(node, leases => leases.GrantAsync(TimeSpan.FromMilliseconds(millis), id));
 
     public async Task KeepAliveAsync(SimulatedNode node)
     {
-        if (node.IsWorking && workload.Trust(node).IsGiven)
-            await AskAsync(node, leases => leases.KeepAliveAsync(id)).ConfigureAwait(false);
+        if (node.IsWorking && workload.TrackTrust(node).IsTrusted)
+            await TryCallAsync(node, leases => leases.KeepAliveAsync(id)).ConfigureAwait(false);
     }
 
-    private async Task<bool> AskAsync(SimulatedNode node, Func<ILeases, ValueTask<LeaseGrant>> ask)
+    private async Task<bool> TryCallAsync(SimulatedNode node, Func<ILeases, ValueTask<LeaseGrant>> call)
     {
-        long asked = workload.Now;
-        StateTrust trust = workload.Trust(node);
-        Task<LeaseGrant> answer = ask(workload.Store(node).Leases).AsTask();
+        long requestedAt = workload.Now;
+        StateTrust trust = workload.TrackTrust(node);
+        Task<LeaseGrant> response = call(workload.Store(node).Leases).AsTask();
         // The lifetime counts from the start of the request, so track the clocks while waiting.
-        while (!answer.IsCompleted)
+        while (!response.IsCompleted)
         {
-            _share = Math.Min(_share, workload.FastestClock);
-            await Task.WhenAny(answer, workload.PauseAsync(LookMicros)).ConfigureAwait(false);
+            _clockScale = Math.Min(_clockScale, workload.FastestClock);
+            await Task.WhenAny(response, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
         }
-        if (!answer.IsCompletedSuccessfully)
+        if (!response.IsCompletedSuccessfully)
         {
-            Exception refused = answer.Exception!.GetBaseException();
-            _isMisjudged |= !workload.AreAllSound;
-            bool isDenied = refused is RaftKvException { Error: RaftKvError.LeaseNotFound } && workload.Now < LivesUntil && !_isMisjudged;
-            bool mayRefuse = !trust.IsGiven || (refused is RaftKvException or ObjectDisposedException && !isDenied);
-            return mayRefuse ? false : throw new SimulationException($"Lease {id} was refused: {refused}");
+            Exception error = response.Exception!.GetBaseException();
+            _isCheckSuspended |= !workload.AreAllTrusted;
+            bool expiredEarly = error is RaftKvException { Error: RaftKvError.LeaseNotFound } && workload.Now < ValidUntil && !_isCheckSuspended;
+            bool isExpected = !trust.IsTrusted || (error is RaftKvException or ObjectDisposedException && !expiredEarly);
+            return isExpected ? false : throw new SimulationException($"Lease {id} was refused: {error}");
         }
-        if (!trust.IsGiven)
+        if (!trust.IsTrusted)
             return false;
-        workload.Cluster.Exercised?.Invoke(Feature.Leases);
-        _promisedMicros = (long)(await answer.ConfigureAwait(false)).TimeToLive.TotalMicroseconds;
-        (_keptAt, _share) = (asked, Math.Min(_share, workload.FastestClock));
+        workload.Cluster.FeatureExercised?.Invoke(Feature.Leases);
+        _grantedMicros = (long)(await response.ConfigureAwait(false)).TimeToLive.TotalMicroseconds;
+        (_renewedAt, _clockScale) = (requestedAt, Math.Min(_clockScale, workload.FastestClock));
         return true;
     }
 
@@ -102,19 +102,19 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
     {
         while (workload.Now < until)
         {
-            _share = Math.Min(_share, workload.FastestClock);
-            if (workload.Now < LivesUntil)
-                Look();
-            await workload.PauseAsync(Math.Min(LookMicros, until - workload.Now)).ConfigureAwait(false);
+            _clockScale = Math.Min(_clockScale, workload.FastestClock);
+            if (workload.Now < ValidUntil)
+                CheckNotExpired();
+            await workload.PauseAsync(Math.Min(PollMicros, until - workload.Now)).ConfigureAwait(false);
         }
     }
 
-    private void Look()
+    private void CheckNotExpired()
     {
-        _isMisjudged |= !workload.AreAllSound;
-        if (_isMisjudged)
+        _isCheckSuspended |= !workload.AreAllTrusted;
+        if (_isCheckSuspended)
             return;
-        foreach (SimulatedNode node in workload.SoundMembers())
+        foreach (SimulatedNode node in workload.TrustedMembers())
         {
             KeyValueStateMachine machine = (KeyValueStateMachine)node.Machine!;
             LogIndex applied = machine.Applied.Index;

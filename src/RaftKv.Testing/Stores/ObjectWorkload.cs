@@ -19,7 +19,7 @@ public abstract class ObjectWorkload<TState> : Workload
 {
     private const int Clients = 4;
 
-    private static readonly MvccOptions Files = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0 };
+    private static readonly MvccOptions StoreOptions = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0 };
 
     // Old commands are removed after this timeout, so a short one makes that happen within a run.
     private static readonly KeyValueStoreOptions Limits = new() { RequestTimeout = TimeSpan.FromSeconds(2) };
@@ -27,7 +27,7 @@ public abstract class ObjectWorkload<TState> : Workload
     private readonly SortedDictionary<NodeId, Replica> _replicas = [];
 
     /// <inheritdoc/>
-    protected sealed override int FormatMax => Builds.KeyValueFormatMax;
+    protected sealed override int FormatMax => SimulatedBuilds.KeyValueFormatMax;
 
     /// <summary>Opens the object on a member's store, at each of its starts.</summary>
     protected abstract ReplicatedObject<TState> Open(KeyValueStore store);
@@ -47,7 +47,7 @@ public abstract class ObjectWorkload<TState> : Workload
 
     /// <inheritdoc/>
     public sealed override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
-        new KeyValueStateMachine(directory, Files, wakesWatchesInline: true);
+        new KeyValueStateMachine(directory, StoreOptions, wakesWatchesInline: true);
 
     /// <inheritdoc/>
     public sealed override void Close(NodeId member, IStateMachine machine)
@@ -92,16 +92,16 @@ public abstract class ObjectWorkload<TState> : Workload
         // Take a snapshot only to expose errors. Ignore the result, because it may fail while the cluster stays on an old format.
         await TryAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false);
         return await TryAsync(node, static replica => replica.Store.PutAsync("probe", "").AsTask()).ConfigureAwait(false)
-            && await TryAsync(node, replica => replica.Object.QueryAsync(Checked).AsTask()).ConfigureAwait(false);
+            && await TryAsync(node, replica => replica.Object.QueryAsync(CheckAsQuery).AsTask()).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
     public sealed override void Check(SimulatedNode node)
     {
         ReplicatedObject<TState> replica = ReplicaOf(node).Object;
-        if (!IsDamaged(node) && (replica.Fault?.Message ?? replica.Warning) is { } mistake)
-            throw new SimulationException($"Member {node.Id}: {mistake}");
-        Look(replica, Checked);
+        if (!IsDamaged(node) && (replica.Fault?.Message ?? replica.Warning) is { } problem)
+            throw new SimulationException($"Member {node.Id}: {problem}");
+        TryQuery(replica, CheckAsQuery);
     }
 
     /// <inheritdoc/>
@@ -111,17 +111,17 @@ public abstract class ObjectWorkload<TState> : Workload
         // The simulator replaces the disk of a damaged member when this throws.
         return replica.Damage is { } damage
             ? throw damage
-            : Look(replica.Object, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id} {replica.Object.Fault?.Message}");
+            : TryQuery(replica.Object, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id} {replica.Object.Fault?.Message}");
     }
 
     // Everything runs on one thread, so a replica that can respond does so synchronously.
-    private static string? Look(ReplicatedObject<TState> replica, Func<TState, string> query)
+    private static string? TryQuery(ReplicatedObject<TState> replica, Func<TState, string> query)
     {
-        Task<string> asked = replica.QueryAsync(query, serializable: true).AsTask();
-        return !asked.IsCompleted || asked.Exception?.InnerException is RaftKvException ? null : asked.GetAwaiter().GetResult();
+        Task<string> request = replica.QueryAsync(query, serializable: true).AsTask();
+        return !request.IsCompleted || request.Exception?.InnerException is RaftKvException ? null : request.GetAwaiter().GetResult();
     }
 
-    private string Checked(TState state)
+    private string CheckAsQuery(TState state)
     {
         Check(state);
         return "";
@@ -130,8 +130,8 @@ public abstract class ObjectWorkload<TState> : Workload
     private Replica ReplicaOf(SimulatedNode node)
     {
         ArgumentNullException.ThrowIfNull(node);
-        if (_replicas.TryGetValue(node.Id, out Replica? known) && known.Requests == node.Requests)
-            return known;
+        if (_replicas.TryGetValue(node.Id, out Replica? cached) && cached.Requests == node.Requests)
+            return cached;
         KeyValueStore store = KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, Limits);
         return _replicas[node.Id] = new Replica(node.Requests!, store, Open(store));
     }
@@ -143,7 +143,7 @@ public abstract class ObjectWorkload<TState> : Workload
         node.TrustedActions++;
         try
         {
-            await TryAsync(node, replica => Trust(node).IsGiven ? ActAsync(replica.Object, random) : Task.CompletedTask).ConfigureAwait(false);
+            await TryAsync(node, replica => TrackTrust(node).IsTrusted ? ActAsync(replica.Object, random) : Task.CompletedTask).ConfigureAwait(false);
         }
         finally
         {
@@ -156,19 +156,19 @@ public abstract class ObjectWorkload<TState> : Workload
     {
         if (!node.IsWorking)
             return false;
-        StateTrust trust = Trust(node);
-        TaskCompletionSource over = new();
-        void End() => over.TrySetResult();
-        node.Gone += End;
+        StateTrust trust = TrackTrust(node);
+        TaskCompletionSource finished = new();
+        void End() => finished.TrySetResult();
+        node.ProcessExited += End;
         Replica replica = ReplicaOf(node);
-        Task asked = act(replica);
-        _ = asked.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-        await over.Task.ConfigureAwait(false);
-        node.Gone -= End;
-        replica.Damage ??= asked.Exception?.InnerException?.InnerException as StorageException;
-        if (asked.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trust.IsGiven)
-            await asked.ConfigureAwait(false);
-        return asked.IsCompletedSuccessfully;
+        Task request = act(replica);
+        _ = request.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        await finished.Task.ConfigureAwait(false);
+        node.ProcessExited -= End;
+        replica.Damage ??= request.Exception?.InnerException?.InnerException as StorageException;
+        if (request.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trust.IsTrusted)
+            await request.ConfigureAwait(false);
+        return request.IsCompletedSuccessfully;
     }
 
     private sealed record Replica(IRaftNode Requests, KeyValueStore Store, ReplicatedObject<TState> Object)

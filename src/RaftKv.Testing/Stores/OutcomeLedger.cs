@@ -22,44 +22,44 @@ internal sealed class OutcomeLedger
     public static HistoryChange Hide(HistoryChange change) => Owns(change.Key) ? new HistoryChange(change.Revision, Prefix, null) : change;
 
     /// <summary>Returns the total number of puts to the keys under a prefix.</summary>
-    public static long Puts(MvccReadTransaction view, string prefix)
+    public static long CountPuts(MvccReadTransaction view, string prefix)
     {
         KeyRange keys = KeyRange.Prefix(prefix);
         return view.Range(new RangeQuery { Key = keys.Start, RangeEnd = keys.End!.Value }).Items.Sum(pair => pair.Version);
     }
 
     /// <summary>Reads a key's value as a number. A missing key counts as 0.</summary>
-    public static long Number(MvccReadTransaction view, string key) =>
-        Number(view.Get(Encoding.UTF8.GetBytes(key)) is { } pair ? Encoding.UTF8.GetString(pair.Value.Span) : null);
+    public static long ReadNumber(MvccReadTransaction view, string key) =>
+        ReadNumber(view.Get(Encoding.UTF8.GetBytes(key)) is { } pair ? Encoding.UTF8.GetString(pair.Value.Span) : null);
 
-    public static long Number(string? text) => text is null ? 0 : long.Parse(text, CultureInfo.InvariantCulture);
+    public static long ReadNumber(string? text) => text is null ? 0 : long.Parse(text, CultureInfo.InvariantCulture);
 
     /// <summary>Records the start of a write. Its outcome is unknown until the caller sets it.</summary>
-    /// <param name="what">The write, for messages.</param>
-    /// <param name="times">Counts, from a member's final state, how often the write has happened.</param>
-    public Entry Begin(string what, Func<MvccReadTransaction, long> times)
+    /// <param name="description">The write, for messages.</param>
+    /// <param name="countApplied">Counts, from a member's final state, how often the write has happened.</param>
+    public Entry Begin(string description, Func<MvccReadTransaction, long> countApplied)
     {
-        _entries.Add(new Entry(what, times));
+        _entries.Add(new Entry(description, countApplied));
         return _entries[^1];
     }
 
-    public IEnumerable<string> Judge(MvccReadTransaction view)
+    public IEnumerable<string> FindViolations(MvccReadTransaction view)
     {
-        foreach (Entry entry in _entries.Where(entry => entry.IsJudged()))
+        foreach (Entry entry in _entries.Where(entry => entry.ShouldCheck()))
         {
-            long times = entry.Times(view);
+            long times = entry.CountApplied(view);
             if (times > (entry.Outcome == WriteOutcome.NotApplied ? 0 : 1) || (times == 0 && entry.Outcome == WriteOutcome.Applied))
-                yield return $"wrong write outcome: {entry.What} was reported as {entry.Outcome}, but was applied {times} times";
+                yield return $"wrong write outcome: {entry.Description} was reported as {entry.Outcome}, but was applied {times} times";
         }
     }
 
-    internal sealed record Entry(string What, Func<MvccReadTransaction, long> Times)
+    internal sealed record Entry(string Description, Func<MvccReadTransaction, long> CountApplied)
     {
         public WriteOutcome Outcome { get; set; } = WriteOutcome.Unknown;
 
         /// <summary>
         /// Whether to check this write. False until the call has ended, and also if a diverged member may have given the caller a wrong response.
         /// </summary>
-        public Func<bool> IsJudged { get; set; } = static () => false;
+        public Func<bool> ShouldCheck { get; set; } = static () => false;
     }
 }

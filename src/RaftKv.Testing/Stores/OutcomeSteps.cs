@@ -27,8 +27,8 @@ internal static class OutcomeSteps
             at += 1 + random.Next(pauseMicrosMax);
         }
         Scenario extended = scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
-        foreach (StoreFeatures layer in Enum.GetValues<StoreFeatures>())
-            extended.StoreFeatures |= random.Chance(0.3) ? layer : StoreFeatures.None;
+        foreach (StoreFeatures feature in Enum.GetValues<StoreFeatures>())
+            extended.StoreFeatures |= random.Chance(0.3) ? feature : StoreFeatures.None;
         return extended;
     }
 }

@@ -17,15 +17,15 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
     private const int Callers = 3;
 
     // Enough concurrent reads that some of them share a request.
-    private const int Readers = Client.Calls.SharedReads.RequestsMax + 2;
+    private const int Readers = Client.Calls.ReadBatcher.RequestsMax + 2;
     private const int OverloadMicrosMax = 2_500_000;
-    private const string Shared = OutcomeLedger.Prefix + "shared";
-    private const string Tally = OutcomeLedger.Prefix + "tally";
+    private const string SharedKey = OutcomeLedger.Prefix + "shared";
+    private const string TotalKey = OutcomeLedger.Prefix + "tally";
 
     // A response with a value of this size is too large for a session to keep.
     private const int LargeBytes = 1100;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(2);
 
     private readonly OutcomeLedger _ledger = new();
 
@@ -40,7 +40,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
             if (!workload.StoreFeatures.HasFlag(StoreFeatures.TightBudget))
                 return Task.CompletedTask;
             // Only the short timeout can expire during the overload. Overload the next member too, because remote clients retry there.
-            (workload.After(node).OverloadedUntilMicros, kind) = (node.OverloadedUntilMicros, "put");
+            (workload.NextMember(node).OverloadedUntilMicros, kind) = (node.OverloadedUntilMicros, "put");
         }
         if (kind == "compact")
             return CompactNewestAsync(client, node, number);
@@ -48,17 +48,20 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
             node, kind, FormattableString.Invariant($"{OutcomeLedger.Prefix}{kind}/{number}/"), caller, random.Fork($"{caller}"))));
     }
 
-    public List<string> Judge(MvccStore store)
+    public List<string> FindViolations(MvccStore store)
     {
         using MvccReadTransaction view = store.BeginRead();
-        List<string> breaches = [.. _ledger.Judge(view)];
-        long updates = OutcomeLedger.Puts(view, OutcomeLedger.Prefix + "update/");
-        if (!workload.WasDistorted && OutcomeLedger.Number(view, Tally) is var tally && tally != updates)
-            breaches.Add($"optimistic transactions are not serializable: {updates} transactions have committed an increment, but the sum is {tally}");
-        return breaches;
+        List<string> violations = [.. _ledger.FindViolations(view)];
+        long updates = OutcomeLedger.CountPuts(view, OutcomeLedger.Prefix + "update/");
+        if (!workload.HasEverDiverged && OutcomeLedger.ReadNumber(view, TotalKey) is var total && total != updates)
+        {
+            violations.Add(
+                $"optimistic transactions are not serializable: {updates} transactions have committed an increment, but the sum is {total}");
+        }
+        return violations;
     }
 
-    private static string Large(long number) => number.ToString(CultureInfo.InvariantCulture).PadLeft(LargeBytes, '0');
+    private static string LargeValue(long number) => number.ToString(CultureInfo.InvariantCulture).PadLeft(LargeBytes, '0');
 
     // Returns whether the store reported that the caller's writes were applied.
     private static async Task<bool> WriteAsync(IKeyValueStore store, string kind, string action, string marker, int caller)
@@ -69,14 +72,15 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
                 await store.PutAsync(marker, "").ConfigureAwait(false);
                 return true;
             case "swap":
-                long seen = (await store.GetAsync(Shared).ConfigureAwait(false))?.ModRevision ?? 0;
-                Transaction swap = Transaction.When(Compare.ModRevision(Shared).Equal(seen))
-                    .Then(Operation.Get(Shared), Operation.Put(Shared, Large(seen)), Operation.Put(marker, "")).Else(Operation.Get(Shared));
+                long modRevision = (await store.GetAsync(SharedKey).ConfigureAwait(false))?.ModRevision ?? 0;
+                Transaction swap = Transaction.When(Compare.ModRevision(SharedKey).Equal(modRevision))
+                    .Then(Operation.Get(SharedKey), Operation.Put(SharedKey, LargeValue(modRevision)), Operation.Put(marker, ""))
+                    .Else(Operation.Get(SharedKey));
                 return (await store.TransactAsync(swap).ConfigureAwait(false)).Succeeded;
             case "update":
                 return await store.TransactAsync(async transaction =>
                 {
-                    transaction.Put(Tally, Large(OutcomeLedger.Number(await transaction.GetAsync(Tally).ConfigureAwait(false)) + 1));
+                    transaction.Put(TotalKey, LargeValue(OutcomeLedger.ReadNumber(await transaction.GetAsync(TotalKey).ConfigureAwait(false)) + 1));
                     transaction.Put(marker, "");
                     return true;
                 }).ConfigureAwait(false);
@@ -101,34 +105,35 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
     private static async Task<bool> TakeAsync(IKeyValueStore store, string queue, string marker)
     {
         // If the enqueue fails, the take below just times out.
-        Task enqueued = store.Queues.EnqueueAsync(queue, KeyRange.Bytes(Large(0))).AsTask();
+        Task enqueued = store.Queues.EnqueueAsync(queue, KeyRange.Bytes(LargeValue(0))).AsTask();
         await enqueued.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (await HoldAsync(store.Queues.TakeAsync(queue, new WaitOptions { TimeToLive = Patience, WaitTimeout = Patience })).ConfigureAwait(false)
+        if (await TryAcquireAsync(
+            store.Queues.TakeAsync(queue, new WaitOptions { TimeToLive = WaitLimit, WaitTimeout = WaitLimit })).ConfigureAwait(false)
             is not { } item)
         {
             return false;
         }
         await using (item.ConfigureAwait(false))
-            await item.CompleteAsync([Operation.Put(marker, ""), Operation.Get(Shared)]).ConfigureAwait(false);
+            await item.CompleteAsync([Operation.Put(marker, ""), Operation.Get(SharedKey)]).ConfigureAwait(false);
         return true;
     }
 
     private static async Task<bool> WriteUnderLockAsync(IKeyValueStore store, string name, string marker)
     {
-        LockOptions options = new() { TimeToLive = Patience, WaitTimeout = Patience };
-        if (await HoldAsync(store.Locks.AcquireAsync(name, options)).ConfigureAwait(false) is not { } held)
+        LockOptions options = new() { TimeToLive = WaitLimit, WaitTimeout = WaitLimit };
+        if (await TryAcquireAsync(store.Locks.AcquireAsync(name, options)).ConfigureAwait(false) is not { } handle)
             return false;
-        await using (held.ConfigureAwait(false))
-            await held.TransactAsync(Transaction.Always(Operation.Put(marker, ""), Operation.Get(Shared))).ConfigureAwait(false);
+        await using (handle.ConfigureAwait(false))
+            await handle.TransactAsync(Transaction.Always(Operation.Put(marker, ""), Operation.Get(SharedKey))).ConfigureAwait(false);
         return true;
     }
 
     // Returns the default if the call fails. The caller then holds nothing, so an exception that reports the call as applied fails the run.
-    private static async Task<T?> HoldAsync<T>(ValueTask<T> taking)
+    private static async Task<T?> TryAcquireAsync<T>(ValueTask<T> acquisition)
     {
         try
         {
-            return await taking.ConfigureAwait(false);
+            return await acquisition.ConfigureAwait(false);
         }
         catch (RaftKvException failed) when (failed.Outcome != WriteOutcome.Applied)
         {
@@ -141,7 +146,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
     {
         try
         {
-            if (await caller.Client.GetAsync(marker).ConfigureAwait(false) is null && !workload.WasDistorted)
+            if (await caller.Client.GetAsync(marker).ConfigureAwait(false) is null && !workload.HasEverDiverged)
                 throw new SimulationException($"A remote read missed the acknowledged write {marker}.");
         }
         catch (RaftKvException failed) when (failed.Outcome == WriteOutcome.NotApplied)
@@ -155,7 +160,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
     {
         for (int put = 0; put < 2; put++)
             await workload.CallAsync(client, node, FormattableString.Invariant($"put burst {number}.{put}")).ConfigureAwait(false);
-        if (node.IsWorking && workload.Trust(node).IsGiven)
+        if (node.IsWorking && workload.TrackTrust(node).IsTrusted)
             await workload.CompactAsync(node, workload.Store(node).Status.Revision).ConfigureAwait(false);
     }
 
@@ -166,31 +171,31 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
             return;
         if (kind == "sessions")
         {
-            await KeyValueWorkload.AwaitAsync(workload.Store(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
+            await KeyValueWorkload.WaitOrExitAsync(workload.Store(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
             return;
         }
         bool isRemote = kind is not ("take" or "guarded") && random.Chance(0.5);
         RemoteCaller? client = isRemote ? _clients[caller] ??= new RemoteCaller(workload, random) : null;
-        StateTrust trust = workload.Trust(node);
-        long misled = client?.MisleadingResponses ?? 0;
+        StateTrust trust = workload.TrackTrust(node);
+        long untrustedBefore = client?.MisleadingResponses ?? 0;
         string marker = FormattableString.Invariant($"{action}{caller}");
         OutcomeLedger.Entry entry = _ledger.Begin(
             $"the {(isRemote ? "remote" : "embedded")} write {marker}",
-            view => kind == "count" ? OutcomeLedger.Number(view, action) / Digit(caller) % 10 : OutcomeLedger.Puts(view, marker));
+            view => kind == "count" ? OutcomeLedger.ReadNumber(view, action) / Digit(caller) % 10 : OutcomeLedger.CountPuts(view, marker));
         Task<bool> writing = WriteAsync(client?.Client ?? (IKeyValueStore)workload.Store(node), kind, action, marker, caller);
-        await (client is null ? KeyValueWorkload.AwaitAsync(writing, node) : writing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        bool isTrusted = client is null ? trust.IsGiven : client.MisleadingResponses == misled;
-        entry.IsJudged = () => isTrusted && !(kind == "count" && workload.WasDistorted);
+        await (client is null ? KeyValueWorkload.WaitOrExitAsync(writing, node) : writing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        bool isTrusted = client is null ? trust.IsTrusted : client.MisleadingResponses == untrustedBefore;
+        entry.ShouldCheck = () => isTrusted && !(kind == "count" && workload.HasEverDiverged);
         entry.Outcome = writing.Exception?.InnerException switch
         {
             null when writing.IsCompletedSuccessfully => await writing.ConfigureAwait(false) ? WriteOutcome.Applied : WriteOutcome.NotApplied,
             RaftKvException failed => failed.Outcome,
             null or ObjectDisposedException => WriteOutcome.Unknown,
-            not SimulationException when workload.WasDistorted => WriteOutcome.Unknown,
-            var unexpected => throw new SimulationException($"{entry.What} failed: {unexpected}"),
+            not SimulationException when workload.HasEverDiverged => WriteOutcome.Unknown,
+            var unexpected => throw new SimulationException($"{entry.Description} failed: {unexpected}"),
         };
         if (client is not null && entry.Outcome == WriteOutcome.Applied)
-            workload.Cluster.Exercised?.Invoke(Feature.Client);
+            workload.Cluster.FeatureExercised?.Invoke(Feature.Client);
         if (client is not null && isTrusted && entry.Outcome == WriteOutcome.Applied && kind is ("put" or "swap" or "update"))
             await Task.WhenAll(Enumerable.Range(0, Readers).Select(_ => ReadBackAsync(client, marker))).ConfigureAwait(false);
     }

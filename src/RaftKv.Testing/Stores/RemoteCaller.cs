@@ -20,19 +20,19 @@ internal sealed class RemoteCaller
         _api = new SimulatedApi(workload, hasSessions: random.Chance(0.65));
         RaftKvClientOptions options = new()
         {
-            EndPoints = string.Join(',', workload.Cluster.Nodes.Select((_, at) => FormattableString.Invariant($"member:{at + 1}"))),
+            EndPoints = string.Join(',', workload.Cluster.Nodes.Select((_, index) => FormattableString.Invariant($"member:{index + 1}"))),
             // A short timeout can expire after any attempt. A long one outlasts the members' timeout, so the client sees their errors.
             RequestTimeout = TimeSpan.FromMilliseconds(random.Chance(0.4) ? 20 + random.Next(300) : 2100 + random.Next(2000)),
         };
         Client = new RaftKvClient(
             options,
             (address, closed) => new SimulatedChannel(workload, _api, workload.Cluster.Nodes[address.Port - 1], random, closed),
-            new WorldClock(workload, random),
+            new ClientScheduler(workload, random),
             Metrics);
     }
 
     public RaftKvClient Client { get; }
 
-    /// <inheritdoc cref="SimulatedApi.MisleadingResponses"/>
-    public long MisleadingResponses => _api.MisleadingResponses;
+    /// <inheritdoc cref="SimulatedApi.UntrustedResponses"/>
+    public long MisleadingResponses => _api.UntrustedResponses;
 }

@@ -15,7 +15,7 @@ namespace RaftKv.Testing.Stores;
 internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
 {
     /// <summary>How many responses came from members with a diverged state.</summary>
-    public long MisleadingResponses { get; private set; }
+    public long UntrustedResponses { get; private set; }
 
     /// <summary>Returns a response or an error status. Both are null if the member's process ended first.</summary>
     public async Task<(IMessage? Response, Status? Error)> ServeAsync(SimulatedNode node, IMessage request, Metadata? headers)
@@ -25,10 +25,10 @@ internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
             return (null, new Status(StatusCode.Unimplemented, "unknown service raftkvpb.Writes"));
         if (headers?.GetValue("hasleader") == "true" && store.Leader is null)
             return (null, EtcdStatus.NoLeader);
-        StateTrust trust = workload.Trust(node);
+        StateTrust trust = workload.TrackTrust(node);
         Task<IMessage> running = RunAsync(store, request);
-        await KeyValueWorkload.AwaitAsync(running, node).ConfigureAwait(false);
-        MisleadingResponses += trust.IsGiven ? 0 : 1;
+        await KeyValueWorkload.WaitOrExitAsync(running, node).ConfigureAwait(false);
+        UntrustedResponses += trust.IsTrusted ? 0 : 1;
         if (running.IsCompletedSuccessfully)
             return (await running.ConfigureAwait(false), null);
         return (null, running.Exception?.InnerException is { } failure ? StatusOf(failure, request) : null);
@@ -46,14 +46,14 @@ internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
                 return await WriteInSessionAsync(store, write).ConfigureAwait(false);
             case RangeRequest range:
                 RangeResult found =
-                    await store.RangeAsync(Conversions.Range(range.Key, range.RangeEnd), TransactionReader.Options(range)).ConfigureAwait(false);
-                return Conversions.Range(found, Header(found));
+                    await store.RangeAsync(WireConverter.Range(range.Key, range.RangeEnd), TransactionReader.Options(range)).ConfigureAwait(false);
+                return WireConverter.Range(found, Header(found));
             case PutRequest put:
                 PutResult stored = await store.PutAsync(put.Key.Memory, put.Value.Memory, TransactionReader.Options(put)).ConfigureAwait(false);
-                return Conversions.Put(stored, Header(stored));
+                return WireConverter.Put(stored, Header(stored));
             case TxnRequest transaction:
-                TransactionResult done = await store.TransactAsync(TransactionReader.Read(transaction)).ConfigureAwait(false);
-                return TransactionWriter.Write(transaction, done, Header(done));
+                TransactionResult txnResult = await store.TransactAsync(TransactionReader.Read(transaction)).ConfigureAwait(false);
+                return TransactionWriter.Write(transaction, txnResult, Header(txnResult));
             default:
                 throw new SimulationException($"{request.Descriptor.Name} is not simulated.");
         }
@@ -66,21 +66,21 @@ internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
         {
             Operation operation = Operation.Put(put.Key.Memory, put.Value.Memory, TransactionReader.Options(put));
             PutResult stored = await SessionWriter.WriteAsync<PutResult>(store, operation, id, default).ConfigureAwait(false);
-            return new SessionResult { Id = write.Id, Put = Conversions.Put(stored, Header(stored)) };
+            return new SessionResult { Id = write.Id, Put = WireConverter.Put(stored, Header(stored)) };
         }
         TxnRequest transaction = write.Txn ?? throw new SimulationException($"{write.RequestCase} is not simulated.");
         Operation nested = Operation.Nested(TransactionReader.Read(transaction));
-        TransactionResult done = await SessionWriter.WriteAsync<TransactionResult>(store, nested, id, default).ConfigureAwait(false);
-        return new SessionResult { Id = write.Id, Txn = TransactionWriter.Write(transaction, done, Header(done)) };
+        TransactionResult txnResult = await SessionWriter.WriteAsync<TransactionResult>(store, nested, id, default).ConfigureAwait(false);
+        return new SessionResult { Id = write.Id, Txn = TransactionWriter.Write(transaction, txnResult, Header(txnResult)) };
     }
 
     private Status StatusOf(Exception failure, IMessage request)
     {
         Status? status = ErrorMap.Translate(failure, isRead: request is RangeRequest);
         // No run fills the default session table, so no session may have been evicted.
-        if (status?.Detail == WriteStatuses.NoSession && !workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions) && !workload.WasDistorted)
+        if (status?.Detail == WriteStatuses.NoSession && !workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions) && !workload.HasEverDiverged)
             FailRun("A session is unknown although the table has room for all sessions.");
-        if (status is null && (failure is SimulationException || !workload.WasDistorted))
+        if (status is null && (failure is SimulationException || !workload.HasEverDiverged))
             FailRun($"A remote call failed: {failure}");
         return status ?? new Status(StatusCode.Unknown, failure.Message);
     }

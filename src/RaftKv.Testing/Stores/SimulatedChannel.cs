@@ -13,8 +13,8 @@ namespace RaftKv.Testing.Stores;
 /// Replaces gRPC between a client and one member. When the connection breaks, the request may be lost, be served at once, or be served after later
 /// attempts. Failures have the statuses and exceptions that gRPC for .NET reports.
 /// </summary>
-internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi api, SimulatedNode node, SplittableRandom random, Action closed)
-    : CallInvoker, IChannel
+internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi api, SimulatedNode node, SplittableRandom random, Action onClosed)
+    : CallInvoker, IGrpcChannel
 {
     private const long LatencyMicrosMax = 500;
     private const long LateMicrosMax = 500_000;
@@ -28,7 +28,7 @@ internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi a
     {
         await workload.PauseAsync(random.Next(LatencyMicrosMax)).ConfigureAwait(false);
         if (!node.IsWorking)
-            throw Refused();
+            throw ConnectionRefused();
     }
 
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
@@ -58,7 +58,7 @@ internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi a
     {
     }
 
-    private static HttpRequestException Refused() => new(HttpRequestError.ConnectionError, "Connection refused");
+    private static HttpRequestException ConnectionRefused() => new(HttpRequestError.ConnectionError, "Connection refused");
 
     private static RpcException Unavailable(Exception cause) => new(new Status(StatusCode.Unavailable, cause.Message, cause));
 
@@ -67,36 +67,38 @@ internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi a
         TaskCompletionSource<IMessage> call = new();
         using CancellationTokenRegistration cancelling =
             options.CancellationToken.Register(() => call.TrySetException(new RpcException(new Status(StatusCode.Cancelled, "Call canceled"))));
-        void Fail(RpcException failed) => call.TrySetException(failed);
+        void Fail(RpcException error) => call.TrySetException(error);
         if (node.IsWorking)
             Send([request], options.Headers, (_, response) => call.TrySetResult(response), (_, error) => Fail(new RpcException(error)), Fail);
         else
-            After(LatencyMicrosMax, () => Fail(Unavailable(Refused())));
+            After(LatencyMicrosMax, () => Fail(Unavailable(ConnectionRefused())));
         return (TResponse)await call.Task.ConfigureAwait(false);
     }
 
     // Sends requests in one message over an established connection.
-    private void Send<T>(T[] requests, Metadata? headers, Action<T, IMessage> responded, Action<T, Status> refused, Action<RpcException> broken)
+    private void Send<T>(
+        T[] requests, Metadata? headers, Action<T, IMessage> onResponse, Action<T, Status> onError, Action<RpcException> onDisconnect)
         where T : IMessage
     {
         bool breaks = random.Chance(BreakChance);
-        bool evicts = breaks && requests is [SessionWrite, ..] && workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions) && random.Chance(0.5);
-        if (breaks && !evicts)
+        bool evictsSession = breaks && requests is [SessionWrite, ..] && workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions)
+            && random.Chance(0.5);
+        if (breaks && !evictsSession)
             Break();
-        if (breaks && !evicts && random.Chance(0.2))
+        if (breaks && !evictsSession && random.Chance(0.2))
             return;
         After(breaks && random.Chance(0.3) ? LateMicrosMax : LatencyMicrosMax, () => Array.ForEach(requests, request => _ = ServeAsync(request)));
 
         void Break() => After(LatencyMicrosMax, () =>
         {
-            closed();
-            broken(Unavailable(new IOException("Connection reset by peer")));
+            onClosed();
+            onDisconnect(Unavailable(new IOException("Connection reset by peer")));
         });
 
         async Task ServeAsync(T request)
         {
             (IMessage? response, Status? error) = node.IsWorking ? await api.ServeAsync(node, request, headers).ConfigureAwait(false) : default;
-            if (evicts)
+            if (evictsSession)
             {
                 // Fill the session table from other clients before this client notices that its response is lost.
                 for (int opened = 0; opened < StoreFeatureSetup.SessionsMax(workload.StoreFeatures) && node.IsWorking; opened++)
@@ -106,9 +108,9 @@ internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi a
             if (breaks)
                 return;
             if (response is not null)
-                After(LatencyMicrosMax, () => responded(request, response));
+                After(LatencyMicrosMax, () => onResponse(request, response));
             else if (error is { } status)
-                After(LatencyMicrosMax, () => refused(request, status));
+                After(LatencyMicrosMax, () => onError(request, status));
             else
                 Break();
         }
@@ -131,7 +133,7 @@ internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi a
                 if (channel.IsListening)
                     _results.Writer.TryWrite(new ResultBatch());
                 else
-                    End(Unavailable(Refused()));
+                    End(Unavailable(ConnectionRefused()));
             });
         }
 
@@ -163,6 +165,6 @@ internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi a
 
         private void Deliver(SessionResult result) => _results.Writer.TryWrite(new ResultBatch { Results = { result } });
 
-        private void End(RpcException failed) => _results.Writer.TryComplete(failed);
+        private void End(RpcException error) => _results.Writer.TryComplete(error);
     }
 }

@@ -18,11 +18,11 @@ internal static class StoreActions
     private const int HandleEvery = 8;
 
     // Some values are long, so that a watch needs several batches to catch up.
-    private const double LongShare = 0.3;
+    private const double LongValueChance = 0.3;
     private const int LongBytes = 300;
 
     // Each action, with its frequency in percent.
-    private static readonly (string Word, int Share)[] Shares =
+    private static readonly (string Word, int Share)[] ActionWeights =
     [
         ("put", 22), ("get", 14), ("swap", 10), ("transfer", 9), ("del", 6), ("both", 6), ("count", 6), ("audit", 6), ("lock", 6), ("look", 4),
         ("past", 4), ("stale", 3), ("compact", 3), ("hold", 1),
@@ -42,23 +42,23 @@ internal static class StoreActions
     public static string Draw(SplittableRandom random, int members, long number)
     {
         int draw = random.Next(100);
-        string word = Shares[^1].Word;
-        foreach ((string candidate, int share) in Shares)
+        string verb = ActionWeights[^1].Word;
+        foreach ((string candidate, int weight) in ActionWeights)
         {
-            if ((draw -= share) >= 0)
+            if ((draw -= weight) >= 0)
                 continue;
-            word = candidate;
+            verb = candidate;
             break;
         }
         int client = 1 + random.Next(Clients);
-        if (word == "get" && number % LeaseEvery == 0)
-            word = number % HandleEvery == 0 ? "handle" : number % MutexEvery == 0 ? "mutex" : "lease";
-        string what = word switch
+        if (verb == "get" && number % LeaseEvery == 0)
+            verb = number % HandleEvery == 0 ? "handle" : number % MutexEvery == 0 ? "mutex" : "lease";
+        string action = verb switch
         {
-            "put" or "both" when random.Chance(LongShare) =>
-                FormattableString.Invariant($"{word} k{random.Next(Keys)} v{number}.{Padding(number)}"),
-            "put" or "swap" or "both" => FormattableString.Invariant($"{word} k{random.Next(Keys)} v{number}"),
-            "get" or "del" or "stale" or "look" => FormattableString.Invariant($"{word} k{random.Next(Keys)}"),
+            "put" or "both" when random.Chance(LongValueChance) =>
+                FormattableString.Invariant($"{verb} k{random.Next(Keys)} v{number}.{Padding(number)}"),
+            "put" or "swap" or "both" => FormattableString.Invariant($"{verb} k{random.Next(Keys)} v{number}"),
+            "get" or "del" or "stale" or "look" => FormattableString.Invariant($"{verb} k{random.Next(Keys)}"),
             "lease" => FormattableString.Invariant($"lease {number} {500 + random.Next(4000)}"),
             "mutex" => FormattableString.Invariant($"mutex {random.Next(2)} {number} {500 + random.Next(3000)}"),
             "handle" => FormattableString.Invariant($"handle {random.Next(2)} {300 + random.Next(1500)}"),
@@ -67,10 +67,10 @@ internal static class StoreActions
             "count" => FormattableString.Invariant($"count count/{random.Next(2)}"),
             "lock" => FormattableString.Invariant($"lock {random.Next(2)} c{client}.{number}"),
             "hold" => FormattableString.Invariant($"hold {100 + random.Next(3000)}"),
-            "past" or "compact" => FormattableString.Invariant($"{word} {random.Next(40)}"),
-            _ => word,
+            "past" or "compact" => FormattableString.Invariant($"{verb} {random.Next(40)}"),
+            _ => verb,
         };
-        return FormattableString.Invariant($"c{client} {1 + random.Next(members)} {what}");
+        return FormattableString.Invariant($"c{client} {1 + random.Next(members)} {action}");
     }
 
     private static string Padding(long number)

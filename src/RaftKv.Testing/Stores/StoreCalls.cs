@@ -16,9 +16,9 @@ public static class StoreCalls
         ArgumentNullException.ThrowIfNull(call);
         if (call.IsTransaction)
         {
-            TransactionResult done = await store.TransactAsync(Transaction(call)).ConfigureAwait(false);
-            IReadOnlyList<StoreStep> steps = done.Succeeded ? call.Then : call.Else;
-            return new StoreAnswer(done.Revision, done.Succeeded, [.. steps.Zip(done.Results, Word)]);
+            TransactionResult txnResult = await store.TransactAsync(Transaction(call)).ConfigureAwait(false);
+            IReadOnlyList<StoreStep> steps = txnResult.Succeeded ? call.Then : call.Else;
+            return new StoreAnswer(txnResult.Revision, txnResult.Succeeded, [.. steps.Zip(txnResult.Results, FormatResult)]);
         }
         OperationResult result = call.Then[0] switch
         {
@@ -27,7 +27,7 @@ public static class StoreCalls
             var read => await store.RangeAsync(
                 Keys(read), new RangeOptions { Serializable = call.IsStale, Revision = call.AtRevision }).ConfigureAwait(false),
         };
-        return new StoreAnswer(result.Revision, true, [Word(call.Then[0], result)]);
+        return new StoreAnswer(result.Revision, true, [FormatResult(call.Then[0], result)]);
     }
 
     /// <summary>Converts a watch batch to the history's format.</summary>
@@ -55,13 +55,13 @@ public static class StoreCalls
         _ => Transactions.Operation.Range(Keys(step)),
     };
 
-    private static string Word(StoreStep step, OperationResult result) => (step.Kind, result) switch
+    private static string FormatResult(StoreStep step, OperationResult result) => (step.Kind, result) switch
     {
         (StoreStepKind.Put, PutResult) => ".",
         (StoreStepKind.Delete, DeleteResult deleted) => deleted.Deleted.ToString(CultureInfo.InvariantCulture),
         (StoreStepKind.Get, RangeResult found) => StoreAnswer.Value(found.Items.Count == 0 ? null : found.Items[0].ValueText),
         (StoreStepKind.Range, RangeResult found) =>
-            StoreAnswer.Pairs(found.Items.Where(pair => !LeaseLock.Owns(pair.KeyText))
+            StoreAnswer.Pairs(found.Items.Where(pair => !LeaseLock.IsExcludedKey(pair.KeyText))
                 .Select(pair => KeyValuePair.Create(pair.KeyText, pair.ValueText))),
         _ => throw new InvalidOperationException($"The step '{step}' returned an unexpected result of type {result.GetType().Name}."),
     };

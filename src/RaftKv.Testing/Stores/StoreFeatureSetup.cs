@@ -13,38 +13,38 @@ internal static class StoreFeatureSetup
     private const int PageBytes = 1024;
     private const int InlineBytesMax = 150;
 
-    public static int SessionsMax(StoreFeatures layers) => layers.HasFlag(StoreFeatures.FewSessions) ? 3 : SessionTable.SessionsMax;
+    public static int SessionsMax(StoreFeatures features) => features.HasFlag(StoreFeatures.FewSessions) ? 3 : SessionTable.SessionsMax;
 
     /// <summary>
     /// The long timeout exceeds the node's own, so that writes with an unknown outcome are retried. The short one ends retries early.
     /// </summary>
-    public static TimeSpan RequestTimeout(StoreFeatures layers, long patientMicros) =>
-        layers.HasFlag(StoreFeatures.TightBudget) ? TimeSpan.FromSeconds(1) : TimeSpan.FromSeconds(15) + TimeSpan.FromMicroseconds(patientMicros);
+    public static TimeSpan RequestTimeout(StoreFeatures features, long extraMicros) =>
+        features.HasFlag(StoreFeatures.TightBudget) ? TimeSpan.FromSeconds(1) : TimeSpan.FromSeconds(15) + TimeSpan.FromMicroseconds(extraMicros);
 
     /// <summary>Sets the response limit directly, because even the smallest valid memory budget takes megabytes of responses to use up.</summary>
-    public static void LimitResponses(KeyValueStateMachine machine, StoreFeatures layers)
+    public static void LimitResponses(KeyValueStateMachine machine, StoreFeatures features)
     {
-        if (layers.HasFlag(StoreFeatures.TightBudget))
-            machine.Settings = machine.Settings with { AnswerBytesMax = 1 };
+        if (features.HasFlag(StoreFeatures.TightBudget))
+            machine.Settings = machine.Settings with { ResponseBytesMax = 1 };
     }
 
     /// <summary>
     /// Whether the history is within twice its bound. The margin is needed because the leader measures it in steps, and before repairs.
     /// </summary>
-    public static bool IsHistoryBounded(MvccStore store, StoreFeatures layers) =>
-        !layers.HasFlag(StoreFeatures.BoundedHistory) || HistoryBytes(store) <= 2 * HistoryBytesMax;
+    public static bool IsHistoryBounded(MvccStore store, StoreFeatures features) =>
+        !features.HasFlag(StoreFeatures.BoundedHistory) || HistoryBytes(store) <= 2 * HistoryBytesMax;
 
     /// <summary>
     /// Checks that automatic compaction has not removed too much. It keeps seven eighths of the bound, less one measuring step and one revision.
     /// </summary>
     /// <param name="store">A member's store.</param>
     /// <param name="requested">The newest revision that a client has asked to compact.</param>
-    public static IEnumerable<string> JudgeHistory(MvccStore store, long requested)
+    public static IEnumerable<string> CheckHistory(MvccStore store, long requested)
     {
-        if (store.CompactedRevision > Math.Max(1, requested) && HistoryBytes(store) is var kept
-            && kept + UnpackedBytes(store) < HistoryBytesMax / 4)
+        if (store.CompactedRevision > Math.Max(1, requested) && HistoryBytes(store) is var keptBytes
+            && keptBytes + UnpackedBytes(store) < HistoryBytesMax / 4)
         {
-            yield return $"automatic compaction to revision {store.CompactedRevision} has left {kept} of {HistoryBytesMax} bytes of history";
+            yield return $"automatic compaction to revision {store.CompactedRevision} has left {keptBytes} of {HistoryBytesMax} bytes of history";
         }
     }
 

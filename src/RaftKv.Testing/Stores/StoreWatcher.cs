@@ -13,45 +13,45 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
     private const long RetryMicros = 50_000;
 
     /// <summary>The next revision that the watch expects.</summary>
-    public long Next { get; private set; } = 2;
+    public long NextRevision { get; private set; } = 2;
 
     public async Task FollowAsync(SimulatedNode node)
     {
         while (true)
         {
             if (node.IsWorking)
-                await WatchAsync(workload.Store(node), workload.Trust(node)).ConfigureAwait(false);
+                await WatchAsync(workload.Store(node), workload.TrackTrust(node)).ConfigureAwait(false);
             await workload.PauseAsync(RetryMicros).ConfigureAwait(false);
-            node = workload.After(node);
+            node = workload.NextMember(node);
         }
     }
 
     private async Task WatchAsync(KeyValueStore store, StateTrust trust)
     {
-        if (!trust.IsGiven)
+        if (!trust.IsTrusted)
             return;
-        workload.Record(at => new WatchStarted(at, name, Next));
-        WatchOptions options = new() { FromRevision = Next, BatchBytesMax = BatchBytes };
+        workload.Record(at => new WatchStarted(at, name, NextRevision));
+        WatchOptions options = new() { FromRevision = NextRevision, BatchBytesMax = BatchBytes };
 
         // A watch that started in time and never pauses may lose history only when its member installs a snapshot.
-        bool keepsUp = pauseMicros == 0 && Next > store.Status.CompactedRevision;
+        bool keepsUp = pauseMicros == 0 && NextRevision > store.Status.CompactedRevision;
         long transfers = store.Objects.Signal.Restarts;
         try
         {
             await foreach (WatchBatch batch in store.WatchAsync(KeyRange.All, options).ConfigureAwait(false))
             {
-                if (!trust.IsGiven)
+                if (!trust.IsTrusted)
                     return;
                 IEnumerable<HistoryChange> changes = StoreCalls.Changes(batch)
-                    .Where(change => !LeaseLock.Owns(change.Key) || OutcomeLedger.Owns(change.Key)).Select(OutcomeLedger.Hide);
+                    .Where(change => !LeaseLock.IsExcludedKey(change.Key) || OutcomeLedger.Owns(change.Key)).Select(OutcomeLedger.Hide);
                 workload.Record(at => new WatchDelivered(at, name, batch.Revision, [.. changes]));
-                Next = batch.Revision + 1;
-                workload.Cluster.Exercised?.Invoke(Feature.Watches);
+                NextRevision = batch.Revision + 1;
+                workload.Cluster.FeatureExercised?.Invoke(Feature.Watches);
                 if (pauseMicros > 0)
                     await workload.PauseAsync(workload.Draw(pauseMicros)).ConfigureAwait(false);
             }
         }
-        catch (Exception refused) when (!trust.IsGiven && refused is not SimulationException)
+        catch (Exception error) when (!trust.IsTrusted && error is not SimulationException)
         {
             // The watch resumes at another member.
         }
@@ -60,7 +60,7 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
             if (keepsUp && transfers == store.Objects.Signal.Restarts)
                 throw new SimulationException($"Watch {name} kept up, but the compaction of revision {compacted.CompactedRevision} ended it.");
             workload.Record(at => new WatchRefused(at, name, compacted.CompactedRevision));
-            Next = compacted.CompactedRevision + 1;
+            NextRevision = compacted.CompactedRevision + 1;
         }
         catch (RaftKvException)
         {

@@ -12,7 +12,7 @@ internal sealed class ClusterChecks
 
     // Indexed by log index. The payload is null if the entry is not a command, or was not applied yet.
     private readonly List<(Term Term, byte[]? Payload)> _applied = [];
-    private readonly List<(Term Term, LogIndex Commit)> _seen = [];
+    private readonly List<(Term Term, LogIndex Commit)> _lastProgress = [];
     private readonly SingleClusterCheck _oneCluster = new();
     private readonly Dictionary<(GroupId Group, long Disk, long Count), uint> _hashes = [];
 
@@ -28,39 +28,39 @@ internal sealed class ClusterChecks
     public Action<Command>? Committed { get; set; }
 
     /// <summary>State Machine Safety: no two members apply different commands at one index.</summary>
-    public void Applied(NodeId member, in Command command)
+    public void CheckApplied(NodeId member, in Command command)
     {
         int index = (int)command.Position.Index.Value;
         if (index >= _applied.Count)
             CollectionsMarshal.SetCount(_applied, index + 1);
-        (Term Term, byte[]? Payload) known = _applied[index];
-        if (known.Payload is null)
+        (Term Term, byte[]? Payload) recorded = _applied[index];
+        if (recorded.Payload is null)
         {
             _applied[index] = (command.Position.Term, command.Payload.ToArray());
             Commands++;
             Committed?.Invoke(new Command(command.Position, _applied[index].Payload, command.Format));
             return;
         }
-        if (known.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(known.Payload))
+        if (recorded.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(recorded.Payload))
             throw new SimulationException($"Member {member} applied a command at {command.Position} that differs from the one applied there before.");
     }
 
     /// <summary>State Machine Safety for an <see cref="ExtraGroup"/>: whether the same number of commands has always given this hash.</summary>
-    public bool Agrees(GroupId group, long disk, long count, uint hash) =>
+    public bool MatchesRecordedHash(GroupId group, long disk, long count, uint hash) =>
         _hashes.TryAdd((group, disk, count), hash) || _hashes[(group, disk, count)] == hash;
 
     /// <summary>The newest log format that any member has seen.</summary>
     public LogFormat NewestFormat { get; private set; } = LogFormat.First;
 
     /// <summary>Checks that a member supports the log format of the configuration that it runs under.</summary>
-    public void Follows(SimulatedNode node, Configuration configuration)
+    public void CheckFormatSupported(SimulatedNode node, Configuration configuration)
     {
         if (configuration.Format.IsAtLeast(NewestFormat))
             NewestFormat = configuration.Format;
-        if (!configuration.Voters.IsEmpty && node.Speaks is var spoken && !spoken.Covers(configuration.Format))
+        if (!configuration.Voters.IsEmpty && node.ProcessFormats is var supported && !supported.Covers(configuration.Format))
         {
             throw new SimulationException(
-                $"Member {node.Id} supports only log format {spoken}, but keeps running while format {configuration.Format} is active.");
+                $"Member {node.Id} supports only log format {supported}, but keeps running while format {configuration.Format} is active.");
         }
     }
 
@@ -72,23 +72,23 @@ internal sealed class ClusterChecks
                 continue;
             if (core.Role == Role.Leader)
                 CheckLeader(node.Id, core.Term);
-            CheckForward(node, core);
+            CheckMonotonic(node, core);
             _oneCluster.Check(node.Id, core);
         }
     }
 
     /// <summary>Resets the checks for a crashed member, which may have lost its volatile term and commit index.</summary>
-    public void Crashed(NodeId member)
+    public void OnCrashed(NodeId member)
     {
-        Elections.Crashed(member);
-        if (member.Value <= _seen.Count)
-            _seen[(int)member.Value - 1] = default;
+        Elections.OnCrashed(member);
+        if (member.Value <= _lastProgress.Count)
+            _lastProgress[(int)member.Value - 1] = default;
     }
 
     /// <summary>Records that a member's disk is gone. If it was the last one, a new cluster may reuse the terms.</summary>
-    public void Wiped(NodeId member)
+    public void OnWiped(NodeId member)
     {
-        if (_oneCluster.Wiped(member))
+        if (_oneCluster.OnWiped(member))
             _leaders.Clear();
     }
 
@@ -101,17 +101,17 @@ internal sealed class ClusterChecks
             throw new SimulationException($"Members {_leaders[term.Value]} and {member} both lead in term {term}.");
     }
 
-    private void CheckForward(SimulatedNode node, RaftCore core)
+    private void CheckMonotonic(SimulatedNode node, RaftCore core)
     {
-        int place = (int)node.Id.Value - 1;
-        while (place >= _seen.Count)
-            _seen.Add(default);
-        (Term Term, LogIndex Commit) before = _seen[place];
+        int slot = (int)node.Id.Value - 1;
+        while (slot >= _lastProgress.Count)
+            _lastProgress.Add(default);
+        (Term Term, LogIndex Commit) before = _lastProgress[slot];
         if (core.Term < before.Term || core.Commit < before.Commit)
         {
             throw new SimulationException(
                 $"Member {node.Id} went back from term {before.Term}, commit {before.Commit} to {core.Term}, {core.Commit}.");
         }
-        _seen[place] = (core.Term, core.Commit);
+        _lastProgress[slot] = (core.Term, core.Commit);
     }
 }

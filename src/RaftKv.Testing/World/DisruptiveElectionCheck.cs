@@ -14,13 +14,13 @@ internal sealed class DisruptiveElectionCheck
 {
     private static readonly int ElectionTicks = new RaftOptions { Self = default }.ElectionTicks;
 
-    private readonly Dictionary<NodeId, Contact> _contacts = [];
-    private readonly HashSet<(NodeId Voter, NodeId Candidate, Term Term)> _free = [];
+    private readonly Dictionary<NodeId, LeaderContact> _contacts = [];
+    private readonly HashSet<(NodeId Voter, NodeId Candidate, Term Term)> _grantablePreVotes = [];
 
     /// <summary>Called before a member handles an input.</summary>
-    public void Takes(NodeId member, RaftCore core, NodeInput input)
+    public void OnInput(NodeId member, RaftCore core, NodeInput input)
     {
-        Contact? contact = _contacts.GetValueOrDefault(member);
+        LeaderContact? contact = _contacts.GetValueOrDefault(member);
         switch (input)
         {
             case TickInput when contact is not null:
@@ -30,10 +30,10 @@ internal sealed class DisruptiveElectionCheck
                 _contacts.Remove(member);
                 break;
             case MessagesInput { Messages: [Heartbeat { Round: > 0 } heartbeat] } when heartbeat.Term >= core.Term:
-                _contacts[member] = new Contact(heartbeat);
+                _contacts[member] = new LeaderContact(heartbeat);
                 break;
             case MessagesInput { Messages: [PreVoteRequest request] } when !IsInContact(core, contact):
-                _free.Add((member, request.From, request.Term));
+                _grantablePreVotes.Add((member, request.From, request.Term));
                 break;
             default:
                 break;
@@ -43,33 +43,34 @@ internal sealed class DisruptiveElectionCheck
     /// <summary>
     /// A heartbeat counts as contact only once it is answered, because a member drops messages while it repairs its log or installs a snapshot.
     /// </summary>
-    public void Sends(Message message)
+    public void OnSend(Message message)
     {
         if (message is HeartbeatResponse response && _contacts.GetValueOrDefault(response.From) is { } contact)
-            contact.IsAnswered |= (response.Term, response.Round) == (contact.Heartbeat.Term, contact.Heartbeat.Round);
+            contact.IsAcknowledged |= (response.Term, response.Round) == (contact.Heartbeat.Term, contact.Heartbeat.Round);
     }
 
-    public void Crashed(NodeId member) => _contacts.Remove(member);
+    public void OnCrashed(NodeId member) => _contacts.Remove(member);
 
     /// <summary>A member has won its pre-vote and raised its term.</summary>
-    public void Campaigns(NodeId candidate, RaftCore core, Term term)
+    public void CheckCampaign(NodeId candidate, RaftCore core, Term term)
     {
         Configuration configuration = core.Status.Configuration;
-        if (!IsFree(configuration.Voters.ToArray()) || (configuration.IsJoint && !IsFree(configuration.VotersOutgoing.ToArray())))
+        if (!HasPreVoteQuorum(configuration.Voters.ToArray()) || (configuration.IsJoint && !HasPreVoteQuorum(configuration.VotersOutgoing.ToArray())))
             throw new SimulationException($"Member {candidate} starts an election in term {term} although a quorum was in contact with its leader.");
 
-        bool IsFree(NodeId[] voters) => 2 * voters.Count(voter => voter == candidate || _free.Contains((voter, candidate, term))) > voters.Length;
+        bool HasPreVoteQuorum(NodeId[] voters) =>
+            2 * voters.Count(voter => voter == candidate || _grantablePreVotes.Contains((voter, candidate, term))) > voters.Length;
     }
 
-    private static bool IsInContact(RaftCore core, Contact? contact) =>
-        core.Role == Role.Leader || (contact is { IsAnswered: true } && contact.Ticks < ElectionTicks && contact.Heartbeat.Term == core.Term);
+    private static bool IsInContact(RaftCore core, LeaderContact? contact) =>
+        core.Role == Role.Leader || (contact is { IsAcknowledged: true } && contact.Ticks < ElectionTicks && contact.Heartbeat.Term == core.Term);
 
-    private sealed class Contact(Heartbeat heartbeat)
+    private sealed class LeaderContact(Heartbeat heartbeat)
     {
         public Heartbeat Heartbeat => heartbeat;
 
         public int Ticks { get; set; }
 
-        public bool IsAnswered { get; set; }
+        public bool IsAcknowledged { get; set; }
     }
 }

@@ -12,7 +12,7 @@ internal sealed class ExtraGroup
     private const long Never = long.MaxValue;
 
     // The busiest kind is local, so that it fills the log without filling a narrow link.
-    private static readonly Kind[] Kinds =
+    private static readonly GroupProfile[] Profiles =
     [
         new(IsLocal: true, Commands: Never, Bytes: 8192, PauseMillis: 30, CheckpointBytes: 32_768),
         new(IsLocal: false, Commands: Never, Bytes: 300, PauseMillis: 200, CheckpointBytes: 1),
@@ -25,7 +25,7 @@ internal sealed class ExtraGroup
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedNode _node;
     private readonly SplittableRandom _random;
-    private readonly Kind _kind;
+    private readonly GroupProfile _profile;
     private readonly HashChainMachine _machine;
     private readonly GroupParts _parts;
     private SimulatedProposal? _proposal;
@@ -34,18 +34,18 @@ internal sealed class ExtraGroup
     public ExtraGroup(int number, SimulatedCluster cluster, SimulatedNode node, HostParts host, RaftNodeOptions options, SplittableRandom random)
     {
         (_cluster, _node, _random) = (cluster, node, random);
-        _kind = Kinds[number == 0 ? 0 : 1 + ((number - 1) % (Kinds.Length - 1))];
+        _profile = Profiles[number == 0 ? 0 : 1 + ((number - 1) % (Profiles.Length - 1))];
         GroupId id = new(1 + number);
         // A local group is a different group on each disk.
-        long disk = _kind.IsLocal ? host.Incarnation : 0;
+        long disk = _profile.IsLocal ? host.Incarnation : 0;
         _machine = new HashChainMachine((count, hash) =>
         {
-            if (!node.Disk.IsOff && !cluster.Checks.Agrees(id, disk, count, hash))
+            if (!node.Disk.IsOff && !cluster.Checks.MatchesRecordedHash(id, disk, count, hash))
                 Fail(id, $"has a state after {count} commands that differs from the state recorded for those commands");
         })
-        { CheckpointBytes = _kind.CheckpointBytes };
+        { CheckpointBytes = _profile.CheckpointBytes };
         int openings = 0;
-        _parts = new GroupParts(id, _kind.IsLocal ? [node.Id] : options.AllMembers(), options, host, host.Machine(id, _ =>
+        _parts = new GroupParts(id, _profile.IsLocal ? [node.Id] : options.AllMembers(), options, host, host.MachineFactory(id, _ =>
         {
             if (++openings > 1)
                 Fail(id, "finds its checkpoint damaged, although no fault has damaged it");
@@ -64,12 +64,12 @@ internal sealed class ExtraGroup
     public void Start()
     {
         _parts.Start();
-        TimeSpan pause = TimeSpan.FromMilliseconds(_kind.PauseMillis);
+        TimeSpan pause = TimeSpan.FromMilliseconds(_profile.PauseMillis);
         // The timer ends with the process.
-        _ = _parts.Host.Scheduler.CreateTimer(_ => Act(), null, pause, pause);
+        _ = _parts.Host.Scheduler.CreateTimer(_ => OnTimer(), null, pause, pause);
     }
 
-    private void Act()
+    private void OnTimer()
     {
         if (IsDone || !_node.IsWorking)
             return;
@@ -79,25 +79,26 @@ internal sealed class ExtraGroup
             return;
         if (_proposal?.Result is not null)
             (_proposal, WaitingSinceMicros, IsDone) = (null, null, _cluster.AreExtraGroupsEnding);
-        if (_kind.Stops && _machine.Count >= _kind.Commands)
+        if (_profile.Stops && _machine.Count >= _profile.Commands)
         {
             (WaitingSinceMicros, IsDone) = (null, true);
             _ = _parts.DisposeAsync().AsTask();
         }
-        if (!IsDone && (_proposal is not null || _machine.Count < _kind.Commands || _cluster.AreExtraGroupsEnding))
+        if (!IsDone && (_proposal is not null || _machine.Count < _profile.Commands || _cluster.AreExtraGroupsEnding))
             Propose();
     }
 
     private void Propose()
     {
-        byte[] command = new byte[_kind.Bytes];
+        byte[] command = new byte[_profile.Bytes];
         _random.NextBytes(command);
         WaitingSinceMicros ??= _cluster.NowMicros;
         _parts.Post(_proposal = new SimulatedProposal(command, _parts.Envelopes));
     }
 
-    private void Fail(GroupId id, string what) => _cluster.Violation ??= new SimulationException($"Group {id} of member {_node.Id} {what}.");
+    private void Fail(GroupId id, string description) =>
+        _cluster.Violation ??= new SimulationException($"Group {id} of member {_node.Id} {description}.");
 
     // A local group has only one member. A group is quiet once it has applied its commands.
-    private sealed record Kind(bool IsLocal, long Commands, int Bytes, int PauseMillis, long CheckpointBytes, bool Stops = false);
+    private sealed record GroupProfile(bool IsLocal, long Commands, int Bytes, int PauseMillis, long CheckpointBytes, bool Stops = false);
 }

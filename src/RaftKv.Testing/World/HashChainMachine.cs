@@ -3,8 +3,8 @@ using RaftKv.Node;
 namespace RaftKv.Testing.World;
 
 /// <summary>A state machine that counts and hashes its commands, so that a lost, repeated or different command changes all later states.</summary>
-/// <param name="reached">Receives the count and the hash of every state that is applied or loaded.</param>
-internal sealed class HashChainMachine(Action<long, uint> reached) : InMemoryStateMachine
+/// <param name="onState">Receives the count and the hash of every state that is applied or loaded.</param>
+internal sealed class HashChainMachine(Action<long, uint> onState) : InMemoryStateMachine
 {
     // Makes a checkpoint span several sectors, and several pieces of a transfer.
     private const int PaddingBytes = 5000;
@@ -15,7 +15,7 @@ internal sealed class HashChainMachine(Action<long, uint> reached) : InMemorySta
 
     protected override ReadOnlyMemory<byte> Apply(ReadOnlySpan<byte> command)
     {
-        reached(++Count, _hash = Crc32C.Compute(_hash, command));
+        onState(++Count, _hash = Crc32C.Compute(_hash, command));
         return default;
     }
 
@@ -31,6 +31,6 @@ internal sealed class HashChainMachine(Action<long, uint> reached) : InMemorySta
     {
         using BinaryReader reader = new(source);
         (Count, _, _hash) = (reader.ReadInt64(), reader.ReadBytes(PaddingBytes), reader.ReadUInt32());
-        reached(Count, _hash);
+        onState(Count, _hash);
     }
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Testing.World;
 
 /// <summary>
 /// Checks that a Ready is in the log when it is reported as persisted. A leader counts its own entries from then on, and a candidate its own vote.
-/// They send no message for that, so <see cref="PromiseCheck"/> cannot see it.
+/// They send no message for that, so <see cref="DurableBeforeSendCheck"/> cannot see it.
 /// </summary>
 internal sealed class PersistedCheck(NodeId member)
 {
@@ -28,7 +28,7 @@ internal sealed class PersistedCheck(NodeId member)
             (_, HardState? newState, LogPosition? newLast) = _queued.Dequeue();
             (hardState, last) = (newState ?? hardState, newLast ?? last);
         }
-        (long group, NodeState? state) = PromiseCheck.Stored(default, log);
+        (long group, NodeState? state) = DurableBeforeSendCheck.ReadStoredState(default, log);
         if (hardState is not null && hardState != state?.HardState)
             throw new SimulationException($"Member {member} reported its vote in term {hardState.Value.Term} as persisted before it was durable.");
         if (last is { } entry && (log.LastIndex(group) != entry.Index.Value || log.Tag(group, entry.Index.Value) != entry.Term.Value))

@@ -16,19 +16,19 @@ internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode no
         switch (happening)
         {
             case RoleChanged role:
-                probe.Note(Words(role.Current), role.Term.Value);
+                probe.TraceEvent(DescribeRole(role.Current), role.Term.Value);
                 if (role is { Previous: Role.PreCandidate, Current: Role.Candidate })
-                    probe.Check(() => cluster.Checks.Elections.Campaigns(node.Id, probe.Core, role.Term));
+                    probe.Check(() => cluster.Checks.Elections.CheckCampaign(node.Id, probe.Core, role.Term));
                 break;
             case LeaderChanged leader:
-                probe.Note("knows leader", leader.Leader.Value);
+                probe.TraceEvent("knows leader", leader.Leader.Value);
                 break;
             case ConfigurationChanged changed:
-                probe.Note(nameof(ConfigurationChanged), changed.Term.Value);
-                probe.Check(() => cluster.Checks.Follows(node, changed.Configuration));
+                probe.TraceEvent(nameof(ConfigurationChanged), changed.Term.Value);
+                probe.Check(() => cluster.Checks.CheckFormatSupported(node, changed.Configuration));
                 break;
             default:
-                probe.Note(happening.GetType().Name, happening.Term.Value);
+                probe.TraceEvent(happening.GetType().Name, happening.Term.Value);
                 break;
         }
     }
@@ -36,33 +36,33 @@ internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode no
     public void Installed(LogPosition position)
     {
         runtime.Installed(position);
-        probe.Note("took the state up to", position.Index.Value);
+        probe.TraceEvent("took the state up to", position.Index.Value);
         node.HasInstalledAsNonMember = !probe.Core.Status.Configuration.IsMember(node.Id);
     }
 
     public void InstallFailed(string reason)
     {
         runtime.InstallFailed(reason);
-        probe.Note($"took no state: {reason}");
+        probe.TraceEvent($"took no state: {reason}");
     }
 
     public void LogDamaged(GroupDamage damage)
     {
         runtime.LogDamaged(damage);
-        probe.Note($"lacks {damage.Places}");
+        probe.TraceEvent($"lacks {damage.Places}");
     }
 
     public void Stalled(string reason)
     {
         runtime.Stalled(reason);
-        probe.Note($"expects no leader: {reason}");
+        probe.TraceEvent($"expects no leader: {reason}");
     }
 
     public void MembershipDecided(string decision)
     {
         runtime.MembershipDecided(decision);
-        probe.Note($"decides: {decision}");
-        probe.Check(() => DecisionCheck.Require(cluster, probe.Core, decision));
+        probe.TraceEvent($"decides: {decision}");
+        probe.Check(() => MembershipDecisionCheck.Require(cluster, probe.Core, decision));
     }
 
     public void NotAdmitted(Configuration members) => runtime.NotAdmitted(members);
@@ -72,66 +72,66 @@ internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode no
     public void LogMended()
     {
         runtime.LogMended();
-        probe.Note("has its log");
+        probe.TraceEvent("has its log");
     }
 
     public void FormatActivated(LogFormat format, LogIndex index)
     {
         runtime.FormatActivated(format, index);
-        probe.Note($"writes {format} from", index.Value);
+        probe.TraceEvent($"writes {format} from", index.Value);
     }
 
     public void StateConfirmed(LogPosition position)
     {
         runtime.StateConfirmed(position);
-        probe.Note("is sound at", position.Index.Value);
+        probe.TraceEvent("is sound at", position.Index.Value);
     }
 
     public void StateDiverged(LogPosition position, string slice)
     {
         runtime.StateDiverged(position, slice);
-        probe.Note($"differs {slice}, as of", position.Index.Value);
+        probe.TraceEvent($"differs {slice}, as of", position.Index.Value);
         node.IsIsolated = true;
-        probe.Check(() => cluster.StateJudged?.Invoke(node, StateVerdict.Diverged));
+        probe.Check(() => cluster.StateVerdictReached?.Invoke(node, StateVerdict.Diverged));
     }
 
     public void StateDisputed(LogPosition position, string held)
     {
         runtime.StateDisputed(position, held);
-        probe.Note($"does not know who is right: {held}");
-        probe.Check(() => cluster.StateJudged?.Invoke(node, StateVerdict.Disputed));
+        probe.TraceEvent($"does not know who is right: {held}");
+        probe.Check(() => cluster.StateVerdictReached?.Invoke(node, StateVerdict.Disputed));
     }
 
     public void StateDamaged(LogPosition position, string damage)
     {
         runtime.StateDamaged(position, damage);
-        probe.Note($"cannot read its state: {damage}");
+        probe.TraceEvent($"cannot read its state: {damage}");
     }
 
     void INodeObserver.DamageReported(string damage, bool isRebuilt)
     {
         runtime.DamageReported(damage, isRebuilt);
-        probe.Note($"finds its state damaged: {damage}");
+        probe.TraceEvent($"finds its state damaged: {damage}");
         node.IsIsolated |= isRebuilt;
-        probe.Check(() => cluster.StateJudged?.Invoke(node, StateVerdict.Damaged));
+        probe.Check(() => cluster.StateVerdictReached?.Invoke(node, StateVerdict.Damaged));
     }
 
     public void StateRebuilt(LogPosition position)
     {
         runtime.StateRebuilt(position);
-        probe.Note("was rebuilt up to", position.Index.Value);
+        probe.TraceEvent("was rebuilt up to", position.Index.Value);
         node.IsIsolated = false;
     }
 
     public void Stopped(RaftKvException reason)
     {
         runtime.Stopped(reason);
-        probe.Note($"stopped: {reason.Message}");
+        probe.TraceEvent($"stopped: {reason.Message}");
         if (reason.Error != RaftKvError.Stopped)
-            probe.Check(() => Judge(reason));
+            probe.Check(() => CheckStopReason(reason));
     }
 
-    private static string Words(Role role) => role switch
+    private static string DescribeRole(Role role) => role switch
     {
         Role.Leader => "leads in term",
         Role.Candidate => "campaigns in term",
@@ -140,7 +140,7 @@ internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode no
     };
 
     // The runtime stops a member on any exception. Unless the disk or the state machine threw it, it is a bug.
-    private void Judge(RaftKvException reason)
+    private void CheckStopReason(RaftKvException reason)
     {
         if (reason is { Error: RaftKvError.Faulted, InnerException: { } cause and not StorageException } && cause != node.MachineFailure)
             throw new SimulationException($"Member {node.Id} faulted: {cause.Message}", cause);

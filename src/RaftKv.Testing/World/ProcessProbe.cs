@@ -14,12 +14,12 @@ internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node,
     /// <summary>The core of the current driver.</summary>
     public RaftCore Core { get; private set; } = null!;
 
-    public IStateMachine Intercept(IStateMachine machine) => new WatchedMachine(machine, node, cluster.Checks, this);
+    public IStateMachine Intercept(IStateMachine machine) => new CheckedStateMachine(machine, node, cluster.Checks, this);
 
     public INodeObserver Intercept(INodeObserver observer, RaftCore core, NodeDriverOptions options)
     {
         // A new core has lost the volatile state of the previous one, as after a crash.
-        cluster.Checks.Crashed(node.Id);
+        cluster.Checks.OnCrashed(node.Id);
         (Core, _isNewDriver) = (core, true);
         (node.Incarnation, node.IsIsolated) = (options.Incarnation, options.IsDistrusted);
         return new ProcessObserver(cluster, node, this, observer);
@@ -40,19 +40,19 @@ internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node,
         switch (input)
         {
             case PersistedInput persisted:
-                Note("wrote up to Ready", persisted.ReadyNumber);
+                TraceEvent("wrote up to Ready", persisted.ReadyNumber);
                 Check(() => _persisted.Require(persisted.ReadyNumber, process.Log));
                 break;
             case AppliedInput applied:
-                Note("applied", applied.Through.Index.Value);
+                TraceEvent("applied", applied.Through.Index.Value);
                 Check(() => cluster.Applied?.Invoke(node));
                 break;
             case StateFetchedInput:
-                node.Installs?.Invoke();
+                node.BeforeSnapshotInstall?.Invoke();
                 break;
             case MachineInstalledInput:
-                Note("installed");
-                Check(() => cluster.StateJudged?.Invoke(node, StateVerdict.Replaced));
+                TraceEvent("installed");
+                Check(() => cluster.StateVerdictReached?.Invoke(node, StateVerdict.Replaced));
                 break;
             default:
                 break;
@@ -61,7 +61,7 @@ internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node,
 
     public void Handling(NodeInput input)
     {
-        if (process.IsOver)
+        if (process.HasEnded)
             return;
         if (!SimulatedScheduler.IsEntered)
         {
@@ -69,15 +69,15 @@ internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node,
                 + "so a caller's continuation could run inline in the loop.");
         }
         if (_isNewDriver && process.Driver.StopReason is null)
-            Check(() => cluster.Checks.Follows(node, Core.Status.Configuration));
+            Check(() => cluster.Checks.CheckFormatSupported(node, Core.Status.Configuration));
         _isNewDriver = false;
-        cluster.Checks.Elections.Takes(node.Id, Core, input);
+        cluster.Checks.Elections.OnInput(node.Id, Core, input);
     }
 
-    public void Note(string what, long number = 0)
+    public void TraceEvent(string description, long number = 0)
     {
-        if (!process.IsOver)
-            cluster.Note(node.Id, what, number);
+        if (!process.HasEnded)
+            cluster.TraceEvent(node.Id, description, number);
     }
 
     /// <summary>
@@ -86,7 +86,7 @@ internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node,
     /// </summary>
     public void Check(Action check)
     {
-        if (process.IsOver)
+        if (process.HasEnded)
             return;
         try
         {

@@ -34,8 +34,8 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
 
     public override DateTimeOffset GetUtcNow() => _epoch.AddMicroseconds(cluster.NowMicros + node.Conditions.WallClockErrorMicros);
 
-    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed) =>
-        _executors[kind] = new SimulatedExecutor(this, kind, failed);
+    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) =>
+        _executors[kind] = new SimulatedExecutor(this, kind, onError);
 
     /// <summary>Runs all of an executor's queued jobs immediately.</summary>
     public void RunAll(ExecutorKind kind) => _executors[kind].RunAll();
@@ -43,9 +43,9 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
     protected override void After(TimeSpan delay, Action work)
     {
         // A fast clock must not round a delay down to zero, or a timer would fire at the same instant forever.
-        long least = delay > TimeSpan.Zero ? 1 : 0;
+        long microsMin = delay > TimeSpan.Zero ? 1 : 0;
         long micros = (long)delay.TotalMicroseconds * node.Conditions.TickMicros / cluster.Options.TickMicros;
-        cluster.Events.After(Math.Max(least, micros), () => process.WhenAwake(work));
+        cluster.Events.After(Math.Max(microsMin, micros), () => process.RunOrDefer(work));
     }
 
     // A job cannot be suspended, so its duration passes first, and then it runs atomically.
@@ -58,25 +58,25 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
             _ => node.Conditions.DiskMicrosMax / 4,
         };
         Action run = kind == ExecutorKind.Log ? () => RunUnlessDiskHangs(job) : job;
-        cluster.Events.After(1 + Random.Next(Math.Max(1, microsMax)), () => process.WhenAwake(run));
+        cluster.Events.After(1 + Random.Next(Math.Max(1, microsMax)), () => process.RunOrDefer(run));
     }
 
     private void RunUnlessDiskHangs(Action job)
     {
         if (node.Conditions.DiskHangs)
-            cluster.Events.After(HangPollMicros, () => process.WhenAwake(() => RunUnlessDiskHangs(job)));
+            cluster.Events.After(HangPollMicros, () => process.RunOrDefer(() => RunUnlessDiskHangs(job)));
         else
             job();
     }
 
     private sealed class SimulatedExecutor(ProcessScheduler scheduler, ExecutorKind kind, Action<Exception> failed)
-        : Executor(isHome: kind == ExecutorKind.Work)
+        : Executor(hasContext: kind == ExecutorKind.Work)
     {
         private readonly Queue<Job> _jobs = new();
 
-        public override int Waiting => _jobs.Count;
+        public override int QueueLength => _jobs.Count;
 
-        public override void Relieve()
+        public override void AddThreadIfBlocked()
         {
             // No simulated job blocks.
         }
@@ -103,7 +103,7 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
         {
             if (!_jobs.TryDequeue(out Job job))
                 return;
-            using OwnThread.Scope stay = new(Home);
+            using DedicatedThread.Scope scope = new(SyncContext);
             try
             {
                 job.Run();

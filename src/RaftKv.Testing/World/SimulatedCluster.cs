@@ -15,7 +15,7 @@ namespace RaftKv.Testing.World;
 public sealed class SimulatedCluster
 {
     private readonly List<SimulatedNode> _nodes = [];
-    private SortedList<NodeId, LogFormatRange> _spoken = [];
+    private SortedList<NodeId, LogFormatRange> _supportedFormats = [];
 
     /// <summary>Makes a cluster and starts its members.</summary>
     public SimulatedCluster(SimulatedClusterOptions options)
@@ -61,19 +61,19 @@ public sealed class SimulatedCluster
     internal Action<SimulatedNode>? Applied { get; set; }
 
     /// <summary>Called when a member fails to install another member's snapshot.</summary>
-    internal Action<SimulatedNode, NodeId, StorageException>? StateRefused { get; set; }
+    internal Action<SimulatedNode, NodeId, StorageException>? SnapshotRejected { get; set; }
 
     /// <summary>Called when a member cannot open its state machine's files, and has moved them out of the way for a rebuild.</summary>
-    internal Action<SimulatedNode, StorageCorruptException>? StateSetAside { get; set; }
+    internal Action<SimulatedNode, StorageCorruptException>? StateQuarantined { get; set; }
 
     /// <summary>Called when a member's state is opened, replaced, or found to be diverged, damaged or disputed.</summary>
-    internal Action<SimulatedNode, StateVerdict>? StateJudged { get; set; }
+    internal Action<SimulatedNode, StateVerdict>? StateVerdictReached { get; set; }
 
     /// <summary>Called with each command that a member's application proposes, including its retries.</summary>
     internal Action<ReadOnlyMemory<byte>>? Proposing { get; set; }
 
     /// <summary>Called when an operation of a feature has taken effect.</summary>
-    internal Action<Feature>? Exercised { get; set; }
+    internal Action<Feature>? FeatureExercised { get; set; }
 
     /// <summary>Called when a member stops with a fault.</summary>
     internal Action<SimulatedNode, RaftKvException>? Faulted { get; set; }
@@ -128,9 +128,9 @@ public sealed class SimulatedCluster
     /// <param name="micros">Microseconds.</param>
     public void Run(long micros)
     {
-        bool over = false;
-        Events.After(micros, () => over = true);
-        while (!over)
+        bool isElapsed = false;
+        Events.After(micros, () => isElapsed = true);
+        while (!isElapsed)
             Step();
     }
 
@@ -162,20 +162,20 @@ public sealed class SimulatedCluster
     private SplittableRandom ForkFor(NodeId id) => Random.Fork($"node {id}");
 
     // Returns the same object until a member starts, stops or changes its formats.
-    internal IReadOnlyDictionary<NodeId, LogFormatRange> SpokenFormats()
+    internal IReadOnlyDictionary<NodeId, LogFormatRange> SupportedFormats()
     {
-        bool isNews = false;
+        bool hasChanged = false;
         foreach (SimulatedNode node in _nodes)
-            isNews |= (_spoken.TryGetValue(node.Id, out LogFormatRange known) ? known : null) != node.Spoken;
-        if (isNews)
-            _spoken = new(_nodes.Where(node => node.IsUp).ToDictionary(node => node.Id, node => node.Spoken!.Value));
-        return _spoken;
+            hasChanged |= (_supportedFormats.TryGetValue(node.Id, out LogFormatRange known) ? known : null) != node.FormatsIfUp;
+        if (hasChanged)
+            _supportedFormats = new(_nodes.Where(node => node.IsUp).ToDictionary(node => node.Id, node => node.FormatsIfUp!.Value));
+        return _supportedFormats;
     }
 
-    internal void Note(NodeId member, string what, long number = 0)
+    internal void TraceEvent(NodeId member, string description, long number = 0)
     {
-        TraceLine?.Invoke(string.Create(CultureInfo.InvariantCulture, $"{NowMicros,10} n{member} {what} {number}"));
+        TraceLine?.Invoke(string.Create(CultureInfo.InvariantCulture, $"{NowMicros,10} n{member} {description} {number}"));
         Trace.Add(NowMicros, member.Value, number);
-        Trace.Add(what);
+        Trace.Add(description);
     }
 }

@@ -71,9 +71,9 @@ public sealed class SimulatedClusterOptions
 
     /// <summary>Entry bytes that a member keeps in memory once they are committed (<see cref="RaftOptions.EntryWindowBytes"/>).</summary>
     /// <value>Bytes; default 1 MiB, as in production. With less, more is read back from the log.</value>
-    public long EntryWindowBytes { get; init; } = UsualEntryWindowBytes;
+    public long EntryWindowBytes { get; init; } = DefaultEntryWindowBytes;
 
-    internal const long UsualEntryWindowBytes = 1L << 20;
+    internal const long DefaultEntryWindowBytes = 1L << 20;
 
     /// <summary>How many <see cref="ExtraGroup"/>s share the process of each initial member.</summary>
     internal int ExtraGroups { get; init; }
@@ -89,7 +89,7 @@ public sealed class SimulatedClusterOptions
         SimulatedNode node, bool isInitial, TimeProvider scheduler, INodeProbe? probe, Func<TransportSetup, ITransport>? openTransport)
     {
         TimeSpan tick = TimeSpan.FromMicroseconds(TickMicros);
-        TimeSpan Scaled(TimeSpan usual) => tick * (usual / NodeDefaults.TickInterval);
+        TimeSpan Scaled(TimeSpan defaultValue) => tick * (defaultValue / NodeDefaults.TickInterval);
         return new RaftNodeOptions
         {
             NodeId = node.Id,
@@ -100,7 +100,7 @@ public sealed class SimulatedClusterOptions
             AutomaticVoters = Voters,
             Zone = ZoneOf?.Invoke(node.Id),
             Ordinal = OrdinalOf?.Invoke(node.Id),
-            Formats = node.Speaks,
+            Formats = node.ProcessFormats,
             ActivatesFormats = RaisesFormat,
             TickInterval = tick,
             RequestTimeout = tick * RequestTicks,
@@ -109,7 +109,7 @@ public sealed class SimulatedClusterOptions
             ReplaceVoterAfter = Scaled(NodeDefaults.ReplaceVoterAfter),
             RemoveMemberAfter = Scaled(NodeDefaults.RemoveMemberAfter),
             PayloadBytesMax = Command.PayloadBytesLimit,
-            MemoryBytesMax = MemoryBudget.Least(Command.PayloadBytesLimit, peers: 0),
+            MemoryBytesMax = MemoryBudget.MinimumBytes(Command.PayloadBytesLimit, peers: 0),
             LogBytesKeptMax = LogBytesKeptMax,
             LogSegmentBytes = Math.Max(SegmentBytes, RaftNodeOptions.LogSegmentBytesMin),
             ReleaseEntriesMin = ReleaseEntriesMin,
@@ -120,7 +120,7 @@ public sealed class SimulatedClusterOptions
     }
 
     // As in production, a log that is recreated at a later start gets a different identity.
-    internal WalOptions Log(NodeId member, long boot) => new()
+    internal WalOptions WalOptionsFor(NodeId member, long boot) => new()
     {
         SegmentBytes = SegmentBytes, Identity = (boot << 32) | member.Value, PreparesAhead = false, KeepWhatFollowsDamage = true,
     };

@@ -31,24 +31,24 @@ internal sealed class SimulatedLogStore : ILogStore
     {
         _file = root.Exists(Path) ? root.Open(Path) : root.Create(Path);
         root.Flush();
-        byte[] all = new byte[_file.Length];
-        _file.ReadExactly(0, all);
+        byte[] content = new byte[_file.Length];
+        _file.ReadExactly(0, content);
         (int Start, int End) last = default;
-        foreach ((int start, int end) in Frames(all))
+        foreach ((int start, int end) in Frames(content))
         {
-            using BinaryReader reader = new(new MemoryStream(all, start + HeaderBytes, end - start - HeaderBytes));
+            using BinaryReader reader = new(new MemoryStream(content, start + HeaderBytes, end - start - HeaderBytes));
             while (reader.BaseStream.Position < reader.BaseStream.Length)
                 Apply(new Change((Kind)reader.ReadByte(), reader.ReadInt64(), reader.ReadInt64(), reader.ReadBytes(reader.ReadInt32())));
             last = (start, end);
         }
 
-        int damagedBytes = all.Length - last.End >= HeaderBytes ? BitConverter.ToInt32(all, last.End) : -1;
-        _hasLostFlushes = damagedBytes >= 0 && damagedBytes < all.Length
-            && Frames(all, last.End + HeaderBytes + damagedBytes).Count() >= UnrecordedFramesMax;
+        int damagedBytes = content.Length - last.End >= HeaderBytes ? BitConverter.ToInt32(content, last.End) : -1;
+        _hasLostFlushes = damagedBytes >= 0 && damagedBytes < content.Length
+            && Frames(content, last.End + HeaderBytes + damagedBytes).Count() >= UnrecordedFramesMax;
 
         // Rewrite and flush the last frame, because after a failed flush it may be only in the cache.
         _file.SetLength(_end = last.End);
-        _file.Write(last.Start, all.AsSpan(last.Start..last.End));
+        _file.Write(last.Start, content.AsSpan(last.Start..last.End));
         _file.Flush();
     }
 
@@ -119,17 +119,18 @@ internal sealed class SimulatedLogStore : ILogStore
 
     public void Dispose() => _file.Dispose();
 
-    private static IEnumerable<(int Start, int End)> Frames(byte[] all, int from = 0)
+    private static IEnumerable<(int Start, int End)> Frames(byte[] content, int from = 0)
     {
-        for (int at = from; all.Length - at >= HeaderBytes;)
+        for (int offset = from; content.Length - offset >= HeaderBytes;)
         {
-            int length = BitConverter.ToInt32(all, at);
-            if (length < 0 || length > all.Length - at - HeaderBytes
-                || !all.AsSpan(at + sizeof(int), SHA256.HashSizeInBytes).SequenceEqual(SHA256.HashData(all.AsSpan(at + HeaderBytes, length))))
+            int length = BitConverter.ToInt32(content, offset);
+            if (length < 0 || length > content.Length - offset - HeaderBytes
+                || !content.AsSpan(offset + sizeof(int), SHA256.HashSizeInBytes).SequenceEqual(
+                    SHA256.HashData(content.AsSpan(offset + HeaderBytes, length))))
             {
                 yield break;
             }
-            yield return (at, at += HeaderBytes + length);
+            yield return (offset, offset += HeaderBytes + length);
         }
     }
 

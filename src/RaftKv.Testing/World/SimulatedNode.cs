@@ -20,8 +20,8 @@ public sealed class SimulatedNode : INetworkMember
     private readonly bool _isInitial;
     private SimulatedProcess? _process;
     private (SimulatedDisk Disk, long Incarnation)? _unmounted;
-    private bool _waits;
-    private long _disks;
+    private bool _joinsExisting;
+    private long _diskCount;
 
     internal SimulatedNode(SimulatedCluster cluster, NodeId id, bool isInitial, SplittableRandom random)
     {
@@ -93,34 +93,34 @@ public sealed class SimulatedNode : INetworkMember
     internal bool IsIsolated { get; set; }
 
     /// <summary>Called just before the member installs another member's snapshot.</summary>
-    internal Action? Installs { get; set; }
+    internal Action? BeforeSnapshotInstall { get; set; }
 
     /// <summary>If set, transforms each command before the state machine sees it. The log and the checks keep the original.</summary>
-    internal Func<Command, Command>? Distortion { get; set; }
+    internal Func<Command, Command>? CommandCorruptor { get; set; }
 
-    /// <summary>The number of running actions whose results are trusted. <see cref="Distortion"/> is postponed until they have ended.</summary>
+    /// <summary>The number of running actions whose results are trusted. <see cref="CommandCorruptor"/> is postponed until they have ended.</summary>
     internal int TrustedActions { get; set; }
 
     /// <summary>The last exception that the state machine threw while applying commands.</summary>
     internal Exception? MachineFailure { get; set; }
 
     /// <summary>Whether the member was ever asked to stop gracefully. It is never reset, because a leader may learn of the stop late.</summary>
-    internal bool WasAskedToStop { get; private set; }
+    internal bool WasStopRequested { get; private set; }
 
     /// <summary>Counts starts and ends of the member's process.</summary>
-    internal long Boot { get; private set; }
+    internal long BootNumber { get; private set; }
 
     /// <summary>The identity of the member's disk, as read at the last start. It is 0 for a new disk that was never opened.</summary>
     internal long Incarnation { get; set; }
 
     /// <summary>The formats that the current process supports, or null while the member is down.</summary>
-    internal LogFormatRange? Spoken => IsUp ? Speaks : null;
+    internal LogFormatRange? FormatsIfUp => IsUp ? ProcessFormats : null;
 
     /// <summary>Raised when the member's process is gone, after its pending requests have been failed.</summary>
-    internal event Action? Gone;
+    internal event Action? ProcessExited;
 
     /// <summary>The formats that the current or last process supports.</summary>
-    internal LogFormatRange Speaks { get; private set; } = LogFormatRange.First;
+    internal LogFormatRange ProcessFormats { get; private set; } = LogFormatRange.First;
 
     /// <summary>The pool for the process's proposals; see <see cref="SimulatedProcess.Envelopes"/>.</summary>
     internal EnvelopePool? Envelopes => _process?.Envelopes;
@@ -134,7 +134,7 @@ public sealed class SimulatedNode : INetworkMember
             return;
         try
         {
-            Guard(StartNow);
+            RunDiskWork(StartNow);
         }
         finally
         {
@@ -147,7 +147,7 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>Cuts the member's power. It stops immediately, and unflushed data may be lost.</summary>
     public void Crash()
     {
-        GoDown("crash");
+        EndProcess("crash");
         Disk.Crash();
     }
 
@@ -155,11 +155,11 @@ public sealed class SimulatedNode : INetworkMember
     public void Kill()
     {
         bool wasUp = IsUp;
-        GoDown("kill");
+        EndProcess("kill");
         Disk.Kill();
-        long boot = Boot;
+        long boot = BootNumber;
         foreach (SimulatedNode other in _cluster.Nodes.Where(other => wasUp && other != this))
-            _cluster.Network.Close(Id, other.Id, () => Boot == boot);
+            _cluster.Network.Close(Id, other.Id, () => BootNumber == boot);
     }
 
     /// <summary>
@@ -168,15 +168,15 @@ public sealed class SimulatedNode : INetworkMember
     /// </summary>
     public void Stop()
     {
-        WasAskedToStop |= IsUp;
-        _process?.Input(StopInput.Instance);
+        WasStopRequested |= IsUp;
+        _process?.HandleInputNow(StopInput.Instance);
     }
 
     /// <summary>Ends the process of a stopped member gracefully, after closing its log.</summary>
     public void Exit()
     {
         if (_process is { } process && !IsWorking)
-            Guard(process.CloseLog);
+            RunDiskWork(process.CloseLog);
         Kill();
     }
 
@@ -190,10 +190,10 @@ public sealed class SimulatedNode : INetworkMember
     /// <param name="ticks">The number of ticks to skip.</param>
     public void JumpClock(int ticks)
     {
-        _cluster.Note(Id, "jump", ticks);
+        _cluster.TraceEvent(Id, "jump", ticks);
         Conditions.WallClockErrorMicros += ticks * _cluster.Options.TickMicros;
         for (int i = 0; i < ticks && _process is { IsPaused: false } process; i++)
-            process.Input(TickInput.Instance);
+            process.HandleInputNow(TickInput.Instance);
     }
 
     /// <summary>Resumes the writes of a hung disk.</summary>
@@ -206,18 +206,18 @@ public sealed class SimulatedNode : INetworkMember
     /// </param>
     public void Wipe(bool waits = false)
     {
-        _waits = waits;
+        _joinsExisting = waits;
         Crash();
-        Disk = new SimulatedDisk(_random.Fork($"disk {++_disks}")) { Faults = Disk.Faults };
+        Disk = new SimulatedDisk(_random.Fork($"disk {++_diskCount}")) { Faults = Disk.Faults };
         Incarnation = 0;
-        _cluster.Checks.Wiped(Id);
+        _cluster.Checks.OnWiped(Id);
     }
 
     /// <summary>Proposes a command at this member, which must be up.</summary>
     public SimulatedProposal Propose(ReadOnlySpan<byte> payload)
     {
         SimulatedProposal proposal = new(payload, Envelopes);
-        _process?.Input(proposal);
+        _process?.HandleInputNow(proposal);
         return proposal;
     }
 
@@ -226,7 +226,7 @@ public sealed class SimulatedNode : INetworkMember
     public SimulatedRead Read(Action serve)
     {
         SimulatedRead read = new(serve);
-        _process?.Input(read);
+        _process?.HandleInputNow(read);
         return read;
     }
 
@@ -235,16 +235,16 @@ public sealed class SimulatedNode : INetworkMember
     public SimulatedTransfer TransferLeadership(NodeId? target = null)
     {
         SimulatedTransfer transfer = new(target);
-        _process?.Input(transfer);
+        _process?.HandleInputNow(transfer);
         return transfer;
     }
 
     /// <summary>Requests a membership change on this member, which must be running.</summary>
     public SimulatedMembership Change(MembershipChange change)
     {
-        SimulatedMembership wish = new(change);
-        _process?.Input(wish);
-        return wish;
+        SimulatedMembership request = new(change);
+        _process?.HandleInputNow(request);
+        return request;
     }
 
     /// <summary>
@@ -253,35 +253,36 @@ public sealed class SimulatedNode : INetworkMember
     internal void SwapVolume()
     {
         Crash();
-        if (_unmounted is { } own)
+        if (_unmounted is { } original)
         {
-            ((Disk, Incarnation), _unmounted) = (own, null);
+            ((Disk, Incarnation), _unmounted) = (original, null);
             return;
         }
         _unmounted = (Disk, Incarnation);
-        (Disk, Incarnation) = (new SimulatedDisk(_random.Fork($"disk {++_disks}")) { Faults = Disk.Faults }, 0);
+        (Disk, Incarnation) = (new SimulatedDisk(_random.Fork($"disk {++_diskCount}")) { Faults = Disk.Faults }, 0);
     }
 
     /// <summary>Takes the member down, and replaces the content of its disk with the given files.</summary>
     internal void Restore(IReadOnlyDictionary<string, byte[]> files)
     {
         long incarnation = Incarnation;
-        Wipe(_waits);
+        Wipe(_joinsExisting);
         foreach ((string path, byte[] content) in files)
             Disk.WriteFile(path, content);
         Incarnation = incarnation;
     }
 
     /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
-    internal void Take(NodeInput input) => _process?.Take(input);
+    internal void PostInput(NodeInput input) => _process?.PostInput(input);
 
-    void INetworkMember.Take(NodeInput input) => Take(input);
+    void INetworkMember.PostInput(NodeInput input) => PostInput(input);
 
-    void INetworkMember.Take(GroupId group, NodeInput input) => _process?.Take(group, input);
+    void INetworkMember.PostInput(GroupId group, NodeInput input) => _process?.PostInput(group, input);
 
     void INetworkMember.Receive(Message message) => _process?.Receive(message);
 
-    void INetworkMember.Hear(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) => _process?.Hear(from, group, datagram);
+    void INetworkMember.ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
+        _process?.ReceiveDatagram(from, group, datagram);
 
     void INetworkMember.OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed) =>
         _process!.OpenSnapshot(group, atLeast, opened, failed);
@@ -289,13 +290,13 @@ public sealed class SimulatedNode : INetworkMember
     void INetworkMember.Serve(Action work)
     {
         if (IsUp)
-            Guard(work);
+            RunDiskWork(work);
     }
 
     /// <summary>
     /// Runs work that uses the disk. If the power fails during it, the member crashes. Any other storage error faults the member as usual.
     /// </summary>
-    internal void Guard(Action work)
+    internal void RunDiskWork(Action work)
     {
         try
         {
@@ -306,45 +307,46 @@ public sealed class SimulatedNode : INetworkMember
             if (Disk.IsOff)
                 Crash();
             else if (_process is not { } process)
-                Refuse(e);
+                RecordStartFailure(e);
             else
-                process.Input(new FaultInput(new RaftKvException(e.Message, WriteOutcome.NotApplied, null, e) { Error = RaftKvError.Storage }));
+                process.HandleInputNow(
+                    new FaultInput(new RaftKvException(e.Message, WriteOutcome.NotApplied, null, e) { Error = RaftKvError.Storage }));
         }
         catch (RaftKvException e) when (IsUp)
         {
             if (Disk.IsOff)
                 Crash();
             else
-                _process!.Input(new FaultInput(e));
+                _process!.HandleInputNow(new FaultInput(e));
         }
     }
 
     private void StartNow()
     {
-        Boot++;
-        Speaks = Formats;
+        BootNumber++;
+        ProcessFormats = Formats;
         StartFailure = null;
-        SimulatedProcess process = new(_cluster, this, _isInitial && !_waits, _random.Fork($"process {Boot}"));
+        SimulatedProcess process = new(_cluster, this, _isInitial && !_joinsExisting, _random.Fork($"process {BootNumber}"));
         _process = process;
         process.Begin();
     }
 
-    private void GoDown(string how)
+    private void EndProcess(string cause)
     {
         if (IsUp)
-            _cluster.Note(Id, how);
+            _cluster.TraceEvent(Id, cause);
         _process?.End();
-        if (_process is not null && Gone is { } gone)
-            _cluster.Events.After(0, gone);
+        if (_process is not null && ProcessExited is { } onExited)
+            _cluster.Events.After(0, onExited);
         _process = null;
-        Boot++;
-        _cluster.Checks.Crashed(Id);
-        _cluster.Network.Crashed(Id);
+        BootNumber++;
+        _cluster.Checks.OnCrashed(Id);
+        _cluster.Network.OnMemberCrashed(Id);
     }
 
-    private void Refuse(StorageException reason)
+    private void RecordStartFailure(StorageException reason)
     {
         StartFailure = reason;
-        _cluster.Note(Id, $"cannot start: {reason.Message}");
+        _cluster.TraceEvent(Id, $"cannot start: {reason.Message}");
     }
 }

@@ -25,7 +25,7 @@ internal sealed class SimulatedProcess
     private readonly ProcessProbe _probe;
     private readonly HostParts _host;
     private readonly GroupParts _group;
-    private readonly Queue<Action> _held = new();
+    private readonly Queue<Action> _deferredWork = new();
     private TransportSetup _transport = null!;
     private bool _hasEnded;
 
@@ -42,16 +42,16 @@ internal sealed class SimulatedProcess
         RaftNodeOptions options = cluster.Options.ForNode(node, isInitial, Scheduler, _probe, setup =>
         {
             _transport = setup;
-            return new ProcessPort(cluster, node, this);
+            return new SimulatedTransport(cluster, node, this);
         });
-        DataDirectory directory = DataDirectory.Take(node.Disk.Root, owns: false);
+        DataDirectory directory = DataDirectory.Acquire(node.Disk.Root, owns: false);
         WriteAheadLog log = OpenLog(directory.Root);
         _host = new HostParts(options, directory, log.Identity, log, null, []) { Envelopes = new EnvelopePool(poisons: true) };
 
         // A meter stays registered until it is disposed of, and would keep every simulated process alive.
         _host.Metrics.Dispose();
         _group = new GroupParts(default, options.AllMembers(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
-        Requests = new SimulatedRequests(cluster, node, this, new RaftNode(options, _group), random.Fork("requests"));
+        Requests = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _group), random.Fork("requests"));
         for (int number = 0; isInitial && number < cluster.Options.ExtraGroups; number++)
         {
             RaftNodeOptions unprobed = cluster.Options.ForNode(node, isInitial, Scheduler, probe: null, openTransport: null);
@@ -71,7 +71,7 @@ internal sealed class SimulatedProcess
 
     public WriteAheadLog Log => _host.Log;
 
-    public SimulatedRequests Requests { get; }
+    public SimulatedRaftNode Requests { get; }
 
     public ProcessScheduler Scheduler { get; }
 
@@ -81,14 +81,14 @@ internal sealed class SimulatedProcess
     public bool IsPaused { get; private set; }
 
     /// <summary>Whether the process has ended. If the power fails during a job, the rest of the job still runs, but must have no effect.</summary>
-    public bool IsOver => _hasEnded || _node.Disk.IsOff;
+    public bool HasEnded => _hasEnded || _node.Disk.IsOff;
 
     public bool ServesSnapshots => Machine is ISnapshotSource || (Machine is ISnapshotMachine && Driver.StopReason is null);
 
     public void Begin()
     {
-        _cluster.Note(_node.Id, "start");
-        _cluster.StateJudged?.Invoke(_node, StateVerdict.Opened);
+        _cluster.TraceEvent(_node.Id, "start");
+        _cluster.StateVerdictReached?.Invoke(_node, StateVerdict.Opened);
         _host.Start();
         _group.Start();
         ExtraGroups.ForEach(static group => group.Start());
@@ -109,12 +109,12 @@ internal sealed class SimulatedProcess
         _host.Log.Dispose();
     }
 
-    public void CheckPromise(Message message) => _probe.Check(() => PromiseCheck.Require(message, _host.Log));
+    public void CheckDurableBeforeSend(Message message) => _probe.Check(() => DurableBeforeSendCheck.Require(message, _host.Log));
 
     public void Pause()
     {
         if (!IsPaused)
-            _cluster.Note(_node.Id, "pause");
+            _cluster.TraceEvent(_node.Id, "pause");
         IsPaused = true;
     }
 
@@ -122,53 +122,53 @@ internal sealed class SimulatedProcess
     {
         if (!IsPaused)
             return;
-        _cluster.Note(_node.Id, "resume");
+        _cluster.TraceEvent(_node.Id, "resume");
         IsPaused = false;
-        while (!IsPaused && _held.TryDequeue(out Action? held))
-            Run(held);
+        while (!IsPaused && _deferredWork.TryDequeue(out Action? work))
+            Run(work);
     }
 
     /// <summary>Makes the driver handle an input before this method returns, even during a pause.</summary>
-    public void Input(NodeInput input) => Run(() =>
+    public void HandleInputNow(NodeInput input) => Run(() =>
     {
         _group.Post(input);
         Scheduler.RunAll(ExecutorKind.Loop);
     });
 
     /// <summary>Posts an input to the loop. A paused process gets it when it resumes.</summary>
-    public void Take(NodeInput input) => WhenAwake(() => _group.Post(input));
+    public void PostInput(NodeInput input) => RunOrDefer(() => _group.Post(input));
 
-    /// <inheritdoc cref="Take(NodeInput)"/>
-    public void Take(GroupId group, NodeInput input) => WhenAwake(() => _host.Loop.Post(group, input));
+    /// <inheritdoc cref="PostInput(NodeInput)"/>
+    public void PostInput(GroupId group, NodeInput input) => RunOrDefer(() => _host.Loop.Post(group, input));
 
     /// <summary>Delivers a message. A paused process gets it when it resumes.</summary>
-    public void Receive(Message message) => WhenAwake(() => _ = _transport.Receiver.ReceiveAsync([message], CancellationToken.None).AsTask());
+    public void Receive(Message message) => RunOrDefer(() => _ = _transport.Receiver.ReceiveAsync([message], CancellationToken.None).AsTask());
 
     /// <summary>Delivers a datagram. A paused process gets it when it resumes.</summary>
-    public void Hear(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
-        WhenAwake(() => _transport.Receiver.DatagramHeard(from, group, datagram));
+    public void ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
+        RunOrDefer(() => _transport.Receiver.DatagramHeard(from, group, datagram));
 
     /// <summary>Opens a snapshot for another member. For tests of the transport alone, the state machine may serve one itself.</summary>
     public void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed) => Requests.Forward(
-        () => Machine is ISnapshotSource own
-            ? new ValueTask<ISnapshotReader?>(own.Open(group, atLeast))
+        () => Machine is ISnapshotSource source
+            ? new ValueTask<ISnapshotReader?>(source.Open(group, atLeast))
             : new ValueTask<ISnapshotReader?>(((HostSnapshots)_transport.Snapshots).OpenAsync(group, atLeast)),
         WriteOutcome.NotApplied,
         opened,
         _ => failed());
 
     /// <summary>Runs work now, or when a paused process resumes. The work is dropped if the process ends first.</summary>
-    public void WhenAwake(Action work)
+    public void RunOrDefer(Action work)
     {
         if (IsPaused)
-            _held.Enqueue(work);
+            _deferredWork.Enqueue(work);
         else
             Run(work);
     }
 
     private void Run(Action work)
     {
-        if (!IsOver)
+        if (!HasEnded)
             work();
         if (!_hasEnded && _node.Disk.IsOff)
             _node.Crash();
@@ -176,11 +176,11 @@ internal sealed class SimulatedProcess
 
     private WriteAheadLog OpenLog(IStorageDirectory root)
     {
-        WalOptions options = _cluster.Options.Log(_node.Id, _node.Boot);
-        int others = _cluster.Options.Members - 1;
+        WalOptions options = _cluster.Options.WalOptionsFor(_node.Id, _node.BootNumber);
+        int peerCount = _cluster.Options.Members - 1;
         return _node.HasLogStore
-            ? OpenedLog.Of(SimulatedLogStore.OpenLog(root, options.Identity), others, _node.Boot).Log
-            : OpenedLog.Open(root.OpenDirectory("wal"), options, others, _node.Boot).Log;
+            ? OpenedLog.Of(SimulatedLogStore.OpenLog(root, options.Identity), peerCount, _node.BootNumber).Log
+            : OpenedLog.Open(root.OpenDirectory("wal"), options, peerCount, _node.BootNumber).Log;
     }
 
     private IStateMachine OpenMachine(EntryStore store, DataDirectory directory) => MachineFiles.Open(
@@ -190,7 +190,7 @@ internal sealed class SimulatedProcess
         files => _cluster.Options.OpenMachine(_node.Id, files),
         damage =>
         {
-            _cluster.Note(_node.Id, $"sets its machine's files aside: {damage.Message}");
-            _cluster.StateSetAside?.Invoke(_node, damage);
+            _cluster.TraceEvent(_node.Id, $"sets its machine's files aside: {damage.Message}");
+            _cluster.StateQuarantined?.Invoke(_node, damage);
         });
 }

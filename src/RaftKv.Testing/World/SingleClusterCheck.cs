@@ -8,8 +8,8 @@ namespace RaftKv.Testing.World;
 /// </summary>
 internal sealed class SingleClusterCheck
 {
-    private readonly HashSet<NodeId> _holders = [];
-    private Term _foundedIn;
+    private readonly HashSet<NodeId> _membersWithData = [];
+    private Term _bootstrapTerm;
     private Term _checkedThrough;
     private long _identity;
 
@@ -18,12 +18,12 @@ internal sealed class SingleClusterCheck
         if (core.Commit == LogIndex.Zero)
         {
             // Ignore a leader of an earlier term. It may learn of its election late, but it commits nothing.
-            if (core.Role == Role.Leader && _holders.Count > 0 && core.Term > _foundedIn && core.Term > _checkedThrough)
+            if (core.Role == Role.Leader && _membersWithData.Count > 0 && core.Term > _bootstrapTerm && core.Term > _checkedThrough)
                 CheckLeader(member, core);
             return;
         }
-        if (_holders.Add(member) && _holders.Count == 1)
-            _foundedIn = core.Term;
+        if (_membersWithData.Add(member) && _membersWithData.Count == 1)
+            _bootstrapTerm = core.Term;
         long identity = core.ConfigurationAt(core.Commit).Identity;
         if (identity != 0 && _identity != 0 && identity != _identity)
             throw new SimulationException($"Member {member} belongs to cluster {identity:x16}, but cluster {_identity:x16} already exists.");
@@ -33,9 +33,9 @@ internal sealed class SingleClusterCheck
     /// <summary>
     /// Records that a member's disk is gone. Returns true if it was the cluster's last disk, so that a new cluster may be bootstrapped.
     /// </summary>
-    public bool Wiped(NodeId member)
+    public bool OnWiped(NodeId member)
     {
-        if (!_holders.Remove(member) || _holders.Count > 0)
+        if (!_membersWithData.Remove(member) || _membersWithData.Count > 0)
             return false;
         (_identity, _checkedThrough) = (0, Term.Zero);
         return true;

@@ -16,7 +16,7 @@ internal sealed class AuditEntry(string via, string action, string remote)
     public static readonly object UserItem = new();
 
     /// <summary>The operating system account of this process, as <c>user@host</c>.</summary>
-    public static string OwnAccount => $"{Environment.UserName}@{Environment.MachineName}";
+    public static string ProcessAccount => $"{Environment.UserName}@{Environment.MachineName}";
 
     public string Via => via;
 

@@ -81,16 +81,16 @@ internal sealed class AuditTarget
     private static string Escape(ReadOnlySpan<byte> text)
     {
         StringBuilder escaped = new();
-        for (int at = 0, length; at < text.Length; at += length)
+        for (int offset = 0, length; offset < text.Length; offset += length)
         {
-            if (at >= TextBytesMax)
+            if (offset >= TextBytesMax)
                 return escaped.Append("\\...").ToString();
-            if (Rune.DecodeFromUtf8(text[at..], out Rune rune, out length) == OperationStatus.Done && IsVisible(rune))
+            if (Rune.DecodeFromUtf8(text[offset..], out Rune rune, out length) == OperationStatus.Done && IsVisible(rune))
             {
                 escaped.Append(rune.Value is '"' or '\\' ? "\\" : "").Append(rune.ToString());
                 continue;
             }
-            foreach (byte part in text.Slice(at, length))
+            foreach (byte part in text.Slice(offset, length))
                 escaped.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
         }
         return escaped.ToString();

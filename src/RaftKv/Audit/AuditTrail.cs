@@ -10,7 +10,7 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
 {
     public const string Category = "RaftKv.Audit";
 
-    private const string Line = "{Action} {Result}: user=\"{User}\" account=\"{Account}\" remote={Remote} via={Via} member={Member} "
+    private const string MessageTemplate = "{Action} {Result}: user=\"{User}\" account=\"{Account}\" remote={Remote} via={Via} member={Member} "
         + "reason=\"{Reason}\" {Target}";
 
     private readonly ILogger _logger = loggers?.CreateLogger(Category) ?? NullLogger.Instance;
@@ -38,7 +38,7 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
         failure is RaftKvException { Outcome: WriteOutcome.NotApplied } or InvalidRequestException or CompactedException or FutureRevisionException
             ? AuditResult.Failed
             : AuditResult.Unknown,
-        failure is RaftKvException known ? known.Error.ToString() : failure.GetType().Name);
+        failure is RaftKvException storeError ? storeError.Error.ToString() : failure.GetType().Name);
 
     private void Write(
         Action<ILogger, string, string, string, string, string, string, string, string, string> log, AuditEntry entry, AuditResult result,
@@ -46,17 +46,17 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
             _logger, AuditTarget.Escape(entry.Action), result.ToString(), AuditTarget.Escape(entry.User ?? ""),
             AuditTarget.Escape(entry.Account ?? ""), entry.Remote, entry.Via, member(), AuditTarget.Escape(reason), entry.Target.ToString());
 
-    [LoggerMessage(250, LogLevel.Information, Line)]
+    [LoggerMessage(250, LogLevel.Information, MessageTemplate)]
     private static partial void Succeeded(
         ILogger logger, string action, string result, string user, string account, string remote, string via, string member, string reason,
         string target);
 
-    [LoggerMessage(251, LogLevel.Warning, Line)]
+    [LoggerMessage(251, LogLevel.Warning, MessageTemplate)]
     private static partial void NotSucceeded(
         ILogger logger, string action, string result, string user, string account, string remote, string via, string member, string reason,
         string target);
 
-    [LoggerMessage(252, LogLevel.Debug, Line)]
+    [LoggerMessage(252, LogLevel.Debug, MessageTemplate)]
     private static partial void Routine(
         ILogger logger, string action, string result, string user, string account, string remote, string via, string member, string reason,
         string target);

@@ -19,7 +19,7 @@ internal sealed record BackupName(ulong History, DateTimeOffset Time, long From,
     private const int GenerationShift = 28;
     private const string TimeFormat = "yyyyMMdd'T'HHmmssfff'Z'";
 
-    private static readonly CultureInfo Plain = CultureInfo.InvariantCulture;
+    private static readonly CultureInfo Culture = CultureInfo.InvariantCulture;
 
     /// <summary>A timestamp that goes back by less than this is treated as harmless clock skew.</summary>
     public static TimeSpan SkewMax { get; } = TimeSpan.FromSeconds(1);
@@ -40,19 +40,19 @@ internal sealed record BackupName(ulong History, DateTimeOffset Time, long From,
     {
         string[] parts = name.Split('-', '.') switch
         {
-            [var history, var when, var revision, var id, "full"] => [history, when, "0", revision, id, "0"],
+            [var history, var timestamp, var revision, var id, "full"] => [history, timestamp, "0", revision, id, "0"],
             [_, _, _, _, _, _, "changes"] changes => changes,
             _ => [],
         };
         return parts.Length > 0
-            && ulong.TryParse(parts[0], NumberStyles.AllowHexSpecifier, Plain, out ulong of)
-            && DateTimeOffset.TryParseExact(parts[1], TimeFormat, Plain, DateTimeStyles.AssumeUniversal, out DateTimeOffset time)
-            && long.TryParse(parts[2], NumberStyles.None, Plain, out long from)
-            && long.TryParse(parts[3], NumberStyles.None, Plain, out long to)
-            && long.TryParse(parts[4], NumberStyles.AllowHexSpecifier, Plain, out long own)
-            && long.TryParse(parts[5], NumberStyles.AllowHexSpecifier, Plain, out long parent)
-            && new BackupName(of, time, from, to, own, parent) is var read && read.ToString() == name && from <= to
-            ? read
+            && ulong.TryParse(parts[0], NumberStyles.AllowHexSpecifier, Culture, out ulong historyId)
+            && DateTimeOffset.TryParseExact(parts[1], TimeFormat, Culture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time)
+            && long.TryParse(parts[2], NumberStyles.None, Culture, out long from)
+            && long.TryParse(parts[3], NumberStyles.None, Culture, out long to)
+            && long.TryParse(parts[4], NumberStyles.AllowHexSpecifier, Culture, out long fileId)
+            && long.TryParse(parts[5], NumberStyles.AllowHexSpecifier, Culture, out long parent)
+            && new BackupName(historyId, time, from, to, fileId, parent) is var parsed && parsed.ToString() == name && from <= to
+            ? parsed
             : null;
     }
 
@@ -61,15 +61,15 @@ internal sealed record BackupName(ulong History, DateTimeOffset Time, long From,
     /// <summary>Creates the ID of a full backup. It is even and never 0.</summary>
     public static long FullId(long generation, long random) => (generation << GenerationShift) | (random & ((1L << GenerationShift) - 4)) | 2;
 
-    public static string Describe(ulong history) => history.ToString("x16", Plain);
+    public static string Describe(ulong history) => history.ToString("x16", Culture);
 
-    public static string Describe(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", Plain);
+    public static string Describe(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", Culture);
 
     public override string ToString()
     {
-        string start = $"{Describe(History)}-{Time.UtcDateTime.ToString(TimeFormat, Plain)}";
+        string start = $"{Describe(History)}-{Time.UtcDateTime.ToString(TimeFormat, Culture)}";
         return IsFull
-            ? string.Create(Plain, $"{start}-{Revision}-{Id:x12}.full")
-            : string.Create(Plain, $"{start}-{From}-{Revision}-{Id:x12}-{Parent:x12}.changes");
+            ? string.Create(Culture, $"{start}-{Revision}-{Id:x12}.full")
+            : string.Create(Culture, $"{start}-{From}-{Revision}-{Id:x12}-{Parent:x12}.changes");
     }
 }

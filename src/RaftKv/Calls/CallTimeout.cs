@@ -7,7 +7,7 @@ namespace RaftKv.Calls;
 internal sealed record CallTimeout(TimeProvider Time, TimeSpan Length, Func<RaftKvException?>? FindOutage = null)
 {
     /// <summary>Starts the deadline of a call.</summary>
-    public CallDeadline Begin() => new(this, Time.GetTimestamp());
+    public StoreCallDeadline Begin() => new(this, Time.GetTimestamp());
 
     /// <summary>Creates the error for a call whose deadline has passed.</summary>
     public RaftKvException Exceeded(WriteOutcome outcome) => outcome == WriteOutcome.Unknown

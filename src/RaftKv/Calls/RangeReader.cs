@@ -11,15 +11,15 @@ namespace RaftKv;
 /// </remarks>
 public sealed class RangeReader : IDisposable
 {
-    private const int KeyBytesAtOnce = 64 * 1024;
+    private const int SkimBatchBytes = 64 * 1024;
 
     private readonly StoreReader _reader;
     private readonly MvccStore _store;
     private readonly MvccReadTransaction _view;
     private readonly KeyRange _keys;
     private readonly RangeOptions _options;
-    private KeyRange? _rest;
-    private long _given;
+    private KeyRange? _remainingRange;
+    private long _returnedCount;
     private long? _count;
 
     internal RangeReader(StoreReader reader, MvccStore store, KeyRange keys, RangeOptions options)
@@ -37,7 +37,7 @@ public sealed class RangeReader : IDisposable
     public long Revision { get; }
 
     /// <summary>Whether all pairs were read.</summary>
-    public bool IsDone => _rest is null;
+    public bool IsDone => _remainingRange is null;
 
     /// <summary>Whether the range has more keys than the limit allowed to return. Valid once <see cref="IsDone"/> is true.</summary>
     public bool More { get; private set; }
@@ -50,7 +50,7 @@ public sealed class RangeReader : IDisposable
     public IReadOnlyList<KeyValue> Read(int bytesMax)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(bytesMax);
-        return Queries.Pairs(Next(_options.KeysOnly, bytesMax));
+        return Queries.ToPairs(Next(_options.KeysOnly, bytesMax));
     }
 
     /// <summary>Reads the next pairs into a buffer, which allocates less. The pairs are valid until you reuse the buffer.</summary>
@@ -60,7 +60,7 @@ public sealed class RangeReader : IDisposable
     public IReadOnlyList<KeyValue> Read(Memory<byte> buffer)
     {
         ArgumentOutOfRangeException.ThrowIfZero(buffer.Length, nameof(buffer));
-        return Queries.Pairs(Next(_options.KeysOnly, buffer.Length, buffer));
+        return Queries.ToPairs(Next(_options.KeysOnly, buffer.Length, buffer));
     }
 
     /// <summary>Visits the remaining pairs without reading their values, so that you can compute the total size in advance.</summary>
@@ -70,33 +70,33 @@ public sealed class RangeReader : IDisposable
         ArgumentNullException.ThrowIfNull(visit);
         while (!IsDone)
         {
-            foreach (Storage.Mvcc.KeyValue pair in Next(keysOnly: true, KeyBytesAtOnce))
-                visit(Queries.Pair(pair), _options.KeysOnly ? 0 : (int)pair.ValueLength);
+            foreach (Storage.Mvcc.KeyValue pair in Next(keysOnly: true, SkimBatchBytes))
+                visit(Queries.ToPair(pair), _options.KeysOnly ? 0 : (int)pair.ValueLength);
         }
     }
 
     /// <summary>Goes back to the first pair.</summary>
-    public void Rewind() => (_rest, _given) = (_options.CountOnly ? null : _keys, 0);
+    public void Rewind() => (_remainingRange, _returnedCount) = (_options.CountOnly ? null : _keys, 0);
 
     /// <summary>Releases the snapshot.</summary>
     public void Dispose() => _view.Dispose();
 
     private IReadOnlyList<Storage.Mvcc.KeyValue> Next(bool keysOnly, int bytesMax, Memory<byte> buffer = default)
     {
-        if (_rest is not { } rest)
+        if (_remainingRange is not { } rest)
             return [];
-        long limit = _options.Limit > 0 ? _options.Limit - _given : 0;
-        Storage.Mvcc.RangeResult part = Find(Queries.Part(rest, _options, limit, keysOnly, bytesMax, buffer));
-        _given += part.Items.Count;
-        _rest = part.IsCut ? rest.After(part.Items[^1].Key) : null;
+        long limit = _options.Limit > 0 ? _options.Limit - _returnedCount : 0;
+        Storage.Mvcc.RangeResult part = Find(Queries.NextPage(rest, _options, limit, keysOnly, bytesMax, buffer));
+        _returnedCount += part.Items.Count;
+        _remainingRange = part.IsCut ? rest.After(part.Items[^1].Key) : null;
         More = part is { IsCut: false, More: true };
-        if (IsDone && !More && !_options.IsBounded)
-            _count = _given;
+        if (IsDone && !More && !_options.HasRevisionFilter)
+            _count = _returnedCount;
         return part.Items;
     }
 
     private Storage.Mvcc.RangeResult Find(RangeQuery query) => _reader.Use(store => store == _store
-        ? RefuseDropped(_view.Range(query))
+        ? ThrowIfDropped(_view.Range(query))
         : throw new RaftKvException(
             "The range read was interrupted, because the store was replaced by a snapshot from another member.", WriteOutcome.NotApplied)
         {
@@ -104,10 +104,10 @@ public sealed class RangeReader : IDisposable
         });
 
     // Throws if a value was dropped from the history. This applies to Skim too, which reads no values but reports their lengths.
-    private Storage.Mvcc.RangeResult RefuseDropped(Storage.Mvcc.RangeResult found)
+    private Storage.Mvcc.RangeResult ThrowIfDropped(Storage.Mvcc.RangeResult found)
     {
         if (!_options.KeysOnly)
-            DroppedValues.Require(_view, _options.Revision, found.Items);
+            DroppedValues.ThrowIfDropped(_view, _options.Revision, found.Items);
         return found;
     }
 }

@@ -14,9 +14,9 @@ internal readonly struct ReadThread(IRaftNode node, CancellationToken cancellati
     /// <summary>Waits for a read barrier, then switches to a read thread. If the barrier is already complete, stays on the caller's thread.</summary>
     public static async ValueTask AfterAsync(ValueTask barrier, IRaftNode node, CancellationToken cancellationToken)
     {
-        bool waits = !barrier.IsCompleted;
+        bool isPending = !barrier.IsCompleted;
         await barrier.InPlace();
-        if (waits)
+        if (isPending)
             await new ReadThread(node, cancellationToken);
     }
 

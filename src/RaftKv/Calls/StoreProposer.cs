@@ -13,21 +13,21 @@ namespace RaftKv.Calls;
 /// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
 /// state machine recognizes its <see cref="SessionStamp"/>.
 /// </summary>
-internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdmission guard, CallTimeout timeout, long requestBytesMax)
+internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdmission admission, CallTimeout timeout, long requestBytesMax)
 {
     // Smaller commands do not count toward the memory limit for requests, so that limit never rejects them.
     private const int LargeBytesMin = 16 * 1024;
 
     // How long to wait for a format. A new cluster activates its newest format only after its members have contacted each other.
-    private static readonly TimeSpan _formatTime = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan _formatPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _formatWaitMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _formatPollInterval = TimeSpan.FromMilliseconds(20);
 
     private static readonly TimeSpan _pauseMin = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan _pauseMax = TimeSpan.FromMilliseconds(500);
 
     private readonly WriteSession _session = new(node.DrawNumber);
-    private readonly WireWriterPool _writers = new();
-    private volatile bool _hasWaited;
+    private readonly FieldWriterPool _writers = new();
+    private volatile bool _hasFormatWaitExpired;
 
     // The total size of the large commands that are encoded and still await their results.
     private long _largeBytes;
@@ -41,18 +41,18 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     public int RequestBytesMax => rules.RequestBytesMax;
 
     /// <inheritdoc cref="WriteAdmission.RefusesPuts"/>
-    public bool RefusesPuts => guard.RefusesPuts;
+    public bool RefusesPuts => admission.RefusesPuts;
 
     /// <summary>Validates and runs an operation. Throws if the state machine rejects it.</summary>
     /// <exception cref="InvalidRequestException">The operation is invalid or exceeds a limit.</exception>
     public ValueTask<T> RunAsync<T>(Operation operation, CancellationToken cancellationToken)
         where T : OperationResult =>
-        AskAsync(new OperationCommand(operation), operation, static result => (T)Accept(result).Operation!, cancellationToken);
+        ProposeAsync(new OperationCommand(operation), operation, static result => (T)EnsureApplied(result).Operation!, cancellationToken);
 
     /// <summary>Validates and runs a put. Throws if the state machine rejects it.</summary>
     /// <exception cref="InvalidRequestException">The put is invalid or exceeds a limit.</exception>
     public ValueTask<PutResult> RunAsync(PutCommand put, CancellationToken cancellationToken) =>
-        AskAsync(put, put.Operation, static result => (PutResult)Accept(result).Operation!, cancellationToken);
+        ProposeAsync(put, put.Operation, static result => (PutResult)EnsureApplied(result).Operation!, cancellationToken);
 
     /// <inheritdoc cref="KeyValueStore.OpenWriteSessionAsync"/>
     /// <remarks>
@@ -61,11 +61,11 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     /// </remarks>
     public async ValueTask<long> OpenSessionAsync(CancellationToken cancellationToken)
     {
-        CallDeadline deadline = timeout.Begin();
-        await RequireAsync(MachineFormat.Second, cancellationToken).InPlace();
+        StoreCallDeadline deadline = timeout.Begin();
+        await RequireFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
         SessionStamp first = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, IsNew: true);
         OperationCommand empty = new(Operation.Nested(Transaction.Always()));
-        await deadline.Limit(AskAsync(empty, null, Accept, cancellationToken, first), WriteOutcome.NotApplied).InPlace();
+        await deadline.Limit(ProposeAsync(empty, null, EnsureApplied, cancellationToken, first), WriteOutcome.NotApplied).InPlace();
         return first.Session;
     }
 
@@ -74,72 +74,75 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     {
         ArgumentNullException.ThrowIfNull(operation);
         if (id is not { Session: not 0, Slot: >= 0 and < SessionStamp.SlotsMax - 1, Sequence: > 0 })
+        {
             throw new ArgumentOutOfRangeException(nameof(id), id,
                 "A write ID needs a session, a slot from 0 to 131,070 and a sequence of at least 1.");
+        }
         if (operation.HasTimeToLive)
             throw new InvalidRequestException(RequestError.Contradiction, "WriteOnceAsync does not support TimeToLive. Attach the key to a lease.");
         // Slot 0 is reserved for the write that opened the session.
         SessionStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, IsNew: false);
-        return AskAsync(
+        return ProposeAsync(
             new OperationCommand(operation), operation,
-            static result => result.Status == StoreStatus.SessionForgotten ? null : Accept(result).Operation, cancellationToken, stamp);
+            static result => result.Status == StoreStatus.SessionForgotten ? null : EnsureApplied(result).Operation, cancellationToken, stamp);
     }
 
     /// <summary>Runs a command. Throws if the state machine rejects it.</summary>
     public ValueTask<StoreResult> RunAsync(StoreCommand command, CancellationToken cancellationToken) =>
-        AskAsync(command, null, Accept, cancellationToken);
+        ProposeAsync(command, null, EnsureApplied, cancellationToken);
 
     /// <summary>Runs a command and returns its result, even if the state machine rejects it.</summary>
     /// <exception cref="RaftKvException">The command did not run, or its outcome was still unknown at the deadline.</exception>
-    public ValueTask<StoreResult> AskAsync(StoreCommand command, CancellationToken cancellationToken) =>
-        AskAsync(command, null, static result => result, cancellationToken);
+    public ValueTask<StoreResult> ProposeAsync(StoreCommand command, CancellationToken cancellationToken) =>
+        ProposeAsync(command, null, static result => result, cancellationToken);
 
     // Kept as one method, because each nested async call would allocate an object per write. A remote caller supplies its own stamp in `given`.
-    [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
-    private async ValueTask<T> AskAsync<T>(
-        StoreCommand command, Operation? unjudged, Func<StoreResult, T> answer, CancellationToken cancellationToken, SessionStamp given = default)
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
+    private async ValueTask<T> ProposeAsync<T>(
+        StoreCommand command, Operation? toValidate, Func<StoreResult, T> convert, CancellationToken cancellationToken,
+        SessionStamp callerStamp = default)
     {
-        bool isGiven = given.Session != 0;
-        if (unjudged is not null)
-            rules.Check(unjudged);
-        bool isAdmitted = guard.TryAdmit(command);
-        CallDeadline deadline = timeout.Begin();
+        bool hasCallerStamp = callerStamp.Session != 0;
+        if (toValidate is not null)
+            rules.Check(toValidate);
+        bool isAdmitted = admission.TryAdmit(command);
+        StoreCallDeadline deadline = timeout.Begin();
         for (int round = 0; ; round++)
         {
-            SessionStamp stamp = isGiven || node.Status.ActiveFormat.Machine < MachineFormat.Second ? given : _session.Take() ?? default;
-            (bool wasAnswered, bool pauses) = (false, false);
+            SessionStamp stamp = hasCallerStamp || node.Status.ActiveFormat.Machine < MachineFormat.Second ? callerStamp : _session.Take() ?? default;
+            (bool hasResult, bool shouldPause) = (false, false);
 
             // This call owns the buffer and can return it to the pool, because the node copies the payload on each proposal.
-            WireWriter writer = _writers.Take();
-            int counted = 0;
+            FieldWriter writer = _writers.Rent();
+            int reservedBytes = 0;
             try
             {
-                ReadOnlyMemory<byte> payload = Encode(command, writer, isGiven, ref stamp, ref counted);
-                if (isGiven && stamp.Session == 0)
-                    return answer(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
+                ReadOnlyMemory<byte> payload = Encode(command, writer, hasCallerStamp, ref stamp, ref reservedBytes);
+                if (hasCallerStamp && stamp.Session == 0)
+                    return convert(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
                 if (!isAdmitted)
-                    await guard.WaitForRoomAsync(command, deadline.Left, cancellationToken).InPlace();
+                    await admission.WaitForRoomAsync(command, deadline.Remaining, cancellationToken).InPlace();
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
-                    await deadline.Limit(RequireAsync(payload.Span[0], cancellationToken)).InPlace();
+                    await deadline.Limit(RequireFormatAsync(payload.Span[0], cancellationToken)).InPlace();
                 if (BeforeProposal is { } delay)
                     await deadline.Limit(delay(command, cancellationToken)).InPlace();
                 StoreResult result;
                 bool mayHaveRun = false;
                 try
                 {
-                    result = Read(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace());
+                    result = DecodeResult(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace());
                 }
-                catch (RaftKvException failure) when (MayTryAgain(failure, stamp.Session != 0))
+                catch (RaftKvException failure) when (CanRetry(failure, stamp.Session != 0))
                 {
-                    (result, mayHaveRun) = await AskAgainAsync(payload, stamp, failure, deadline, cancellationToken).InPlace();
+                    (result, mayHaveRun) = await RetryAsync(payload, stamp, failure, deadline, cancellationToken).InPlace();
                 }
-                wasAnswered = result.Status != StoreStatus.SessionForgotten;
-                if (!wasAnswered && !isGiven)
-                    pauses = !_session.Renew(stamp.Session);
-                if (IsFinal(result, payload, isGiven, mayHaveRun, deadline))
+                hasResult = result.Status != StoreStatus.SessionForgotten;
+                if (!hasResult && !hasCallerStamp)
+                    shouldPause = !_session.Renew(stamp.Session);
+                if (IsFinal(result, payload, hasCallerStamp, mayHaveRun, deadline))
                 {
-                    command.Answered();
-                    return answer(result);
+                    command.OnCompleted();
+                    return convert(result);
                 }
 
                 // Retry from a copy of the payload, because the caller may already have reused the command's buffers.
@@ -147,38 +150,38 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
             }
             finally
             {
-                _writers.GiveBack(writer);
-                if (counted > 0)
-                    Interlocked.Add(ref _largeBytes, -counted);
-                if (stamp.Session != 0 && !isGiven)
-                    _session.Return(stamp, wasAnswered);
+                _writers.Return(writer);
+                if (reservedBytes > 0)
+                    Interlocked.Add(ref _largeBytes, -reservedBytes);
+                if (stamp.Session != 0 && !hasCallerStamp)
+                    _session.Return(stamp, hasResult);
             }
-            if (pauses && round > 0)
+            if (shouldPause && round > 0)
                 await PauseAsync(_pauseMin, cancellationToken).InPlace();
         }
     }
 
     // Returns false if the command changed nothing and produced no usable response. It must then be proposed again as a new write.
-    private bool IsFinal(in StoreResult result, ReadOnlyMemory<byte> payload, bool isGiven, bool mayHaveRun, CallDeadline deadline)
+    private bool IsFinal(in StoreResult result, ReadOnlyMemory<byte> payload, bool hasCallerStamp, bool mayHaveRun, StoreCallDeadline deadline)
     {
         bool isEvicted = result.Status == StoreStatus.SessionForgotten;
         if (isEvicted && mayHaveRun)
-            throw Unknown("The write was retried in a session that the members do not know; it may have happened.", null);
+            throw UnknownOutcome("The write was retried in a session that the members do not know; it may have happened.", null);
         if (result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unknown }
-            && Decode(payload) is OperationCommand run && !TransactionWrites.AreCertain(run.Operation))
+            && Decode(payload) is OperationCommand run && !TransactionWrites.AlwaysWrites(run.Operation))
         {
             throw TooLarge("The transaction has run, but its response was too large to keep; it may have taken either branch.", WriteOutcome.Unknown);
         }
-        if (isGiven || !(isEvicted || result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unchanged }))
+        if (hasCallerStamp || !(isEvicted || result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unchanged }))
             return true;
-        if (deadline.Left <= TimeSpan.Zero)
+        if (deadline.Remaining <= TimeSpan.Zero)
             throw Refusal(RaftKvError.Busy, "The cluster was too busy to run the write before the deadline; nothing was changed.");
         return false;
     }
 
     /// <summary>Proposes an idempotent command once, without a session. The caller retries on failure.</summary>
-    public async ValueTask<StoreResult> TellAsync(StoreCommand command) =>
-        Read(await node.ProposeAsync(CommandCodec.Write(command)).InPlace());
+    public async ValueTask<StoreResult> ProposeOnceAsync(StoreCommand command) =>
+        DecodeResult(await node.ProposeAsync(CommandCodec.Write(command)).InPlace());
 
     /// <summary>
     /// Proposes an idempotent command whose result is not needed. Returns once the command is ordered before all later commands and linearizable
@@ -188,42 +191,42 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
 
     /// <summary>Waits briefly until a state machine format is active. A format is inactive only just after bootstrap and during upgrades.</summary>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotActive"/>: the format did not become active.</exception>
-    public async ValueTask RequireAsync(int format, CancellationToken cancellationToken)
+    public async ValueTask RequireFormatAsync(int format, CancellationToken cancellationToken)
     {
         if (format <= node.Status.ActiveFormat.Machine)
             return;
-        CallDeadline deadline = timeout.Begin();
+        StoreCallDeadline deadline = timeout.Begin();
         await node.ReadBarrierAsync(cancellationToken).InPlace();
         (TimeSpan waited, long applied) = (TimeSpan.Zero, node.Status.Applied.Value);
         while (format > node.Status.ActiveFormat.Machine)
         {
             // A request timeout may be shorter than the wait. The caller should still learn that the format is the cause.
-            if (_hasWaited || waited > _formatTime || (deadline.Left <= _formatPause && waited > timeout.Length / 2))
+            if (_hasFormatWaitExpired || waited > _formatWaitMax || (deadline.Remaining <= _formatPollInterval && waited > timeout.Length / 2))
             {
-                _hasWaited = true;
+                _hasFormatWaitExpired = true;
                 string message = $"This operation needs format {format} of the store, but format {node.Status.ActiveFormat.Machine} is active. "
                     + "Upgrade all members, and activate the new format.";
                 throw new RaftKvException(message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.FormatNotActive };
             }
-            await deadline.Limit(PauseAsync(_formatPause, cancellationToken)).InPlace();
+            await deadline.Limit(PauseAsync(_formatPollInterval, cancellationToken)).InPlace();
             // If the node has stopped, the barrier throws the reason.
             if (node.Stopped.IsCompleted)
                 await node.ReadBarrierAsync(cancellationToken).InPlace();
             // Count only time in which the format could have become active: neither a stall of the process, nor the wait for a slow flush.
             RaftNodeStatus status = node.Status;
             if (status.Applied.Value > applied || status.Applied == status.Raft.Last.Index)
-                waited += _formatPause;
+                waited += _formatPollInterval;
             applied = status.Applied.Value;
         }
     }
 
     /// <summary>Returns the result if the command was applied. Otherwise throws the exception for its status.</summary>
-    public static StoreResult Accept(StoreResult result) => result.Status switch
+    public static StoreResult EnsureApplied(StoreResult result) => result.Status switch
     {
         StoreStatus.Applied => result,
         StoreStatus.Compacted => throw new CompactedException(result.RequestedRevision, result.CompactedRevision),
         StoreStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
-        StoreStatus.AnswerTooLarge => throw TooLarge($"The response would be larger than {AnswerSize.BytesMax} bytes; nothing was changed."),
+        StoreStatus.AnswerTooLarge => throw TooLarge($"The response would be larger than {ResponseSize.BytesMax} bytes; nothing was changed."),
         StoreStatus.AppliedUnanswered when result.Effect == WriteEffect.Unchanged => throw TooLarge(
             "The write has changed nothing, and its response was too large to keep.",
             inner: Refusal(RaftKvError.Busy, "Send it again as a new write.")),
@@ -242,37 +245,37 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         Refusal(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has expired, was revoked or was never granted.");
 
     // A request close to the size limit has no room for its session stamp, so it is sent without one.
-    private ReadOnlyMemory<byte> Encode(StoreCommand command, WireWriter writer, bool isGiven, ref SessionStamp stamp, ref int counted)
+    private ReadOnlyMemory<byte> Encode(StoreCommand command, FieldWriter writer, bool hasCallerStamp, ref SessionStamp stamp, ref int reservedBytes)
     {
         CommandCodec.Measure(command, writer, stamp);
         if (writer.Length > rules.RequestBytesMax && stamp.Session != 0)
         {
-            if (!isGiven)
-                _session.Return(stamp, wasAnswered: false);
+            if (!hasCallerStamp)
+                _session.Return(stamp, hasResult: false);
             stamp = default;
             writer.Reuse();
             CommandCodec.Measure(command, writer, stamp);
         }
         rules.CheckSize(writer.Length);
         // Reject rather than wait for memory. The command must be encoded now, because the caller may reuse its buffers after the call returns.
-        counted = writer.Length < LargeBytesMin ? 0 : (int)writer.Length;
-        if (counted > 0 && Interlocked.Add(ref _largeBytes, counted) > requestBytesMax)
+        reservedBytes = writer.Length < LargeBytesMin ? 0 : (int)writer.Length;
+        if (reservedBytes > 0 && Interlocked.Add(ref _largeBytes, reservedBytes) > requestBytesMax)
             throw Refusal(RaftKvError.Busy, "Large writes in flight are using all the memory that MemoryBudgetBytes allows for them. Try again.");
         return CommandCodec.Write(command, writer, stamp);
     }
 
-    private async Task<(StoreResult Result, bool MayHaveRun)> AskAgainAsync(
-        ReadOnlyMemory<byte> payload, SessionStamp stamp, RaftKvException failure, CallDeadline deadline, CancellationToken cancellationToken)
+    private async Task<(StoreResult Result, bool MayHaveRun)> RetryAsync(
+        ReadOnlyMemory<byte> payload, SessionStamp stamp, RaftKvException failure, StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
-        bool isOnce = stamp.Session != 0;
+        bool hasSession = stamp.Session != 0;
         bool mayHaveRun = failure.Outcome == WriteOutcome.Unknown;
         for (Backoff backoff = new(_pauseMin, _pauseMax); ;)
         {
             TimeSpan pause = backoff.Next();
-            if (deadline.Left <= pause || !MayTryAgain(failure, isOnce))
-                throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? Unknown(failure.Message, failure) : failure;
+            if (deadline.Remaining <= pause || !CanRetry(failure, hasSession))
+                throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? UnknownOutcome(failure.Message, failure) : failure;
             await PauseAsync(pause, cancellationToken).InPlace();
-            if (deadline.Left <= TimeSpan.Zero)
+            if (deadline.Remaining <= TimeSpan.Zero)
                 continue;
 
             // Clear IsNew. An earlier attempt may have created the session. If it was evicted since, recreating it would apply the write twice.
@@ -280,12 +283,12 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
                 payload = CommandCodec.Write(Decode(payload), stamp = stamp with { IsNew = false });
             try
             {
-                return (Read(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace()), mayHaveRun);
+                return (DecodeResult(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace()), mayHaveRun);
             }
-            catch (RaftKvException again)
+            catch (RaftKvException retryFailure)
             {
-                failure = again;
-                mayHaveRun |= again.Outcome == WriteOutcome.Unknown;
+                failure = retryFailure;
+                mayHaveRun |= retryFailure.Outcome == WriteOutcome.Unknown;
             }
         }
     }
@@ -295,9 +298,9 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         await Task.WhenAny(Task.Delay(length, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
 
     // Other errors are permanent, or need another member. A write with an unknown outcome is safe to retry only with a session stamp.
-    private static bool MayTryAgain(RaftKvException failure, bool isOnce) =>
+    private static bool CanRetry(RaftKvException failure, bool hasSession) =>
         failure.Error is RaftKvError.Busy or RaftKvError.NoLeader or RaftKvError.Timeout
-        && (isOnce || failure.Outcome == WriteOutcome.NotApplied);
+        && (hasSession || failure.Outcome == WriteOutcome.NotApplied);
 
     public static StoreCommand Decode(ReadOnlyMemory<byte> payload)
     {
@@ -305,17 +308,17 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         return command!;
     }
 
-    private static StoreResult Read(CommandResult applied)
+    private static StoreResult DecodeResult(CommandResult applied)
     {
         Invariant.Check(ResultCodec.TryRead(applied.Payload, out StoreResult result) == OperationStatus.Done);
         return result;
     }
 
-    private RaftKvException Unknown(string message, RaftKvException? inner) =>
+    private RaftKvException UnknownOutcome(string message, RaftKvException? inner) =>
         new(message, WriteOutcome.Unknown, node.Leader, inner) { Error = inner?.Error ?? RaftKvError.Timeout };
 
-    private static RaftKvException TooLarge(string whatHappened, WriteOutcome outcome = WriteOutcome.NotApplied, Exception? inner = null) =>
-        new($"{whatHappened} Request less data at once, or do not request the previous values.", outcome, inner: inner)
+    private static RaftKvException TooLarge(string description, WriteOutcome outcome = WriteOutcome.NotApplied, Exception? inner = null) =>
+        new($"{description} Request less data at once, or do not request the previous values.", outcome, inner: inner)
         {
             Error = RaftKvError.AnswerTooLarge,
         };

@@ -56,7 +56,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
         catch (StorageException damage)
         {
-            throw Unreadable(damage);
+            throw ReadError(damage);
         }
         finally
         {
@@ -67,12 +67,12 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// <summary>
     /// Whether data read earlier from the given store may still be served: the store was not replaced, and the member still serves reads.
     /// </summary>
-    public bool Serves(MvccStore? store) => store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
+    public bool CanServe(MvccStore? store) => store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
 
     /// <summary>Waits until this member has freed the space of the compacted history, or no longer serves its store.</summary>
     public async Task WaitForSweepAsync(CancellationToken cancellationToken)
     {
-        while (machine.Store is { CompactionPending: true } store && Serves(store))
+        while (machine.Store is { CompactionPending: true } store && CanServe(store))
             await Task.Delay(SweepPollPause, Scheduler.Of(node.Time), cancellationToken).InPlace();
     }
 
@@ -99,11 +99,11 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         try
         {
             Require(node.Status);
-            return machine.Store.TryGet(key, out KeyValueEntry found) ? Queries.Pair(found) : null;
+            return machine.Store.TryGet(key, out KeyValueEntry found) ? Queries.ToPair(found) : null;
         }
         catch (StorageException damage)
         {
-            throw Unreadable(damage);
+            throw ReadError(damage);
         }
         finally
         {
@@ -123,10 +123,10 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     /// <summary>Waits for a write, and checks that its response contains no dropped value.</summary>
     /// <remarks>The state machine cannot reject such a write, because members of earlier releases would apply it.</remarks>
-    public ValueTask<T> RefuseDropped<T>(Operation operation, ValueTask<T> running)
-        where T : OperationResult? => operation.ReadsPast ? RefuseDroppedAsync(operation, running) : running;
+    public ValueTask<T> ThrowIfDropped<T>(Operation operation, ValueTask<T> running)
+        where T : OperationResult? => operation.ReadsHistory ? ThrowIfDroppedAsync(operation, running) : running;
 
-    private async ValueTask<T> RefuseDroppedAsync<T>(Operation operation, ValueTask<T> running)
+    private async ValueTask<T> ThrowIfDroppedAsync<T>(Operation operation, ValueTask<T> running)
         where T : OperationResult?
     {
         T result = await running.InPlace();
@@ -136,9 +136,9 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
                 return result;
             throw dropped;
         }
-        catch (Exception failed) when (failed is CompactedException or RaftKvException && DroppedValues.HasChanged(result!))
+        catch (Exception error) when (error is CompactedException or RaftKvException && DroppedValues.HasChanged(result!))
         {
-            throw new RaftKvException($"The write has happened, but its response is lost. {failed.Message}", WriteOutcome.Applied, inner: failed)
+            throw new RaftKvException($"The write has happened, but its response is lost. {error.Message}", WriteOutcome.Applied, inner: error)
             {
                 Error = RaftKvError.AnswerTooLarge,
             };
@@ -156,7 +156,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     {
         Storage.Mvcc.RangeResult found = new SnapshotView(snapshot, query.Target == RangeTarget.CreateRevision ? Index : null).Range(query);
         Require(found.Status, query.Revision, snapshot);
-        return Queries.Result(found, snapshot.Revision);
+        return Queries.ToResult(found, snapshot.Revision);
     });
 
     private void Enter()
@@ -172,7 +172,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
     }
 
-    private RaftKvException Unreadable(StorageException damage) =>
+    private RaftKvException ReadError(StorageException damage) =>
         new($"The store could not be read: {damage.Message}", WriteOutcome.NotApplied, node.Leader, damage) { Error = RaftKvError.Storage };
 
     // Throws unless the member can serve reads. During a rebuild, its local data may be wrong.

@@ -11,7 +11,7 @@ namespace RaftKv.Calls;
 /// </summary>
 internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machine, StoreSpace space, Func<bool> mayDropHistory)
 {
-    private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     // Compacted pages are free on the disk only after two checkpoints. While space is short, one runs every half second.
     private static readonly TimeSpan DiskDelay = TimeSpan.FromSeconds(2);
@@ -34,14 +34,14 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
     {
         if (!machine.IsOpen)
             return true;
-        if (ReserveScope.Current is not ReserveUse.None and var use && (command is OperationCommand || command.TakesRoom)
+        if (ReserveScope.Current is not ReserveUse.None and var use && (command is OperationCommand || command.GrowsStore)
             && node.Status.ActiveFormat.Machine >= MachineFormat.Eighth)
         {
             command.Reserve = use;
         }
-        if (command.TakesRoom && ExpectsRoom(command, machine.Signal.Revision, waited: TimeSpan.Zero))
+        if (command.GrowsStore && ExpectsRoom(command, machine.Signal.Revision, waited: TimeSpan.Zero))
             return false;
-        Require(command);
+        ThrowIfRejected(command);
         return true;
     }
 
@@ -50,9 +50,9 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
     public async ValueTask WaitForRoomAsync(StoreCommand command, TimeSpan timeout, CancellationToken cancellationToken)
     {
         (long start, long revision) = (node.Time.GetTimestamp(), machine.Signal.Revision);
-        while (node.Time.GetElapsedTime(start) is var waited && waited + PollPause < timeout && ExpectsRoom(command, revision, waited))
-            await Task.WhenAny(Task.Delay(PollPause, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
-        Require(command);
+        while (node.Time.GetElapsedTime(start) is var waited && waited + PollInterval < timeout && ExpectsRoom(command, revision, waited))
+            await Task.WhenAny(Task.Delay(PollInterval, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
+        ThrowIfRejected(command);
     }
 
     public static RaftKvException Refusal(AlarmKind kind) => kind == AlarmKind.Corrupt
@@ -61,9 +61,9 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
         : new("The store has reached its quota, so puts and new leases are rejected. Delete keys and compact, or raise StoreBytesMax.",
             WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
 
-    private void Require(StoreCommand command)
+    private void ThrowIfRejected(StoreCommand command)
     {
-        if (FindObstacle(command) is not { } kind)
+        if (FindBlockingAlarm(command) is not { } kind)
             return;
         throw kind != AlarmKind.NoSpace || command.Reserve == ReserveUse.None
             ? Refusal(kind)
@@ -71,10 +71,10 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
                 WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
     }
 
-    private AlarmKind? FindObstacle(StoreCommand command)
+    private AlarmKind? FindBlockingAlarm(StoreCommand command)
     {
         bool isFull = command.Reserve == ReserveUse.None ? space.IsFull : command.Reserve == ReserveUse.Step && !space.HasReserve();
-        return StoredAlarms.Rejecting(command, machine.Alarms) ?? (isFull && command.TakesRoom ? AlarmKind.NoSpace : null);
+        return StoredAlarms.FindBlockingAlarm(command, machine.Alarms) ?? (isFull && command.GrowsStore ? AlarmKind.NoSpace : null);
     }
 
     // Whether the command lacks room now, but may get it from a checkpoint, or because the leader drops the history up to a revision.
@@ -82,8 +82,8 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
     {
         if (waited < DiskDelay && space.AwaitsCheckpoint(command.Reserve))
             return node.Status.StopReason is null;
-        bool lacksDisk = command.Reserve == ReserveUse.None && space.IsLeaderDiskShort;
-        if ((!lacksDisk && FindObstacle(command) is null) || node.Status.StopReason is not null
+        bool lacksDisk = command.Reserve == ReserveUse.None && space.IsLeaderDiskLow;
+        if ((!lacksDisk && FindBlockingAlarm(command) is null) || node.Status.StopReason is not null
             || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
         {
             return false;

@@ -46,7 +46,7 @@ internal readonly struct BackupEntry
 
     /// <summary>Reads the first entry and advances the source. Returns false if the source has no complete entry.</summary>
     /// <exception cref="InvalidDataException">The source does not begin with a valid entry.</exception>
-    public static bool TryTake(ref ReadOnlyMemory<byte> source, out BackupEntry entry)
+    public static bool TryRead(ref ReadOnlyMemory<byte> source, out BackupEntry entry)
     {
         entry = default;
         if (source.Length < LengthBytes)
@@ -56,15 +56,15 @@ internal readonly struct BackupEntry
             throw new InvalidDataException($"an entry has an invalid length of {length} bytes");
         if (source.Length - LengthBytes < length)
             return false;
-        WireReader reader = new(source.Slice(LengthBytes, length));
+        FieldReader reader = new(source.Slice(LengthBytes, length));
         entry = Read(ref reader);
-        if (!reader.Complete || !entry.IsPossible)
+        if (!reader.Complete || !entry.IsValid)
             throw new InvalidDataException("an entry cannot be read");
         source = source[(LengthBytes + length)..];
         return true;
     }
 
-    private bool IsPossible => Kind switch
+    private bool IsValid => Kind switch
     {
         BackupEntryKind.Version => Key.Length is > 0 and <= MvccStore.KeyBytesMax && CreateRevision <= Revision,
         BackupEntryKind.Lease => Lease != 0 && Remaining > 0,
@@ -72,7 +72,7 @@ internal readonly struct BackupEntry
         _ => Kind is BackupEntryKind.Leases or BackupEntryKind.Records or BackupEntryKind.End,
     };
 
-    private static BackupEntry Read(ref WireReader reader) => (BackupEntryKind)reader.Byte() switch
+    private static BackupEntry Read(ref FieldReader reader) => (BackupEntryKind)reader.Byte() switch
     {
         BackupEntryKind.Version => new()
         {
@@ -91,7 +91,7 @@ internal readonly struct BackupEntry
         var other => new() { Kind = other },
     };
 
-    private static BackupEntry ReadLease(ref WireReader reader)
+    private static BackupEntry ReadLease(ref FieldReader reader)
     {
         (long id, long timeToLive) = (reader.Fixed(), reader.Varint(long.MaxValue));
         long remaining = reader.Remaining > 0 ? reader.Varint(timeToLive) : timeToLive;

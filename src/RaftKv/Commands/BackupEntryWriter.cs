@@ -8,26 +8,26 @@ namespace RaftKv.Commands;
 internal sealed class BackupEntryWriter
 {
     private readonly ArrayBufferWriter<byte> _bytes = new();
-    private readonly WireWriter _fields = new();
+    private readonly FieldWriter _fields = new();
 
     /// <summary>The bytes written since <see cref="Clear"/>.</summary>
     public ReadOnlyMemory<byte> Written => _bytes.WrittenMemory;
 
     public void Clear() => _bytes.ResetWrittenCount();
 
-    public void Version(in StoredVersion version)
+    public void WriteVersion(in StoredVersion version)
     {
-        Fields(version);
+        WriteFields(version);
         _fields.Begin();
-        Fields(version);
+        WriteFields(version);
         Add();
     }
 
     /// <summary>Writes an entry that has only a kind.</summary>
-    public void Mark(BackupEntryKind kind) => Add(kind, static _ => { });
+    public void WriteMarker(BackupEntryKind kind) => Add(kind, static _ => { });
 
     /// <summary>Writes a lease. Only builds with machine format 6 can read a remaining time that is less than the time to live.</summary>
-    public void Lease(long id, long timeToLive, long? remaining = null) => Add(BackupEntryKind.Lease, fields =>
+    public void WriteLease(long id, long timeToLive, long? remaining = null) => Add(BackupEntryKind.Lease, fields =>
     {
         fields.Fixed(id);
         fields.Varint(timeToLive);
@@ -35,15 +35,15 @@ internal sealed class BackupEntryWriter
             fields.Varint(remaining.Value);
     });
 
-    public void Record(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => Add(BackupEntryKind.Record, fields =>
+    public void WriteRecord(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => Add(BackupEntryKind.Record, fields =>
     {
         fields.Bytes(name.Span);
         fields.Bytes(value.Span);
     });
 
-    public void End(long revision) => Add(BackupEntryKind.End, fields => fields.Varint(revision));
+    public void WriteEnd(long revision) => Add(BackupEntryKind.End, fields => fields.Varint(revision));
 
-    private void Fields(in StoredVersion version)
+    private void WriteFields(in StoredVersion version)
     {
         _fields.Byte((byte)BackupEntryKind.Version);
         _fields.Varint(version.Revision);
@@ -55,7 +55,7 @@ internal sealed class BackupEntryWriter
         _fields.Bytes(version.Value);
     }
 
-    private void Add(BackupEntryKind kind, Action<WireWriter> write)
+    private void Add(BackupEntryKind kind, Action<FieldWriter> write)
     {
         _fields.Byte((byte)kind);
         write(_fields);

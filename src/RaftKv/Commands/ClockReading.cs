@@ -11,16 +11,16 @@ internal sealed class ClockReading(ClockTime time, IReadOnlyList<(NodeId Member,
 
     public IReadOnlyList<(NodeId Member, long Millis)> WallClocks => wallClocks;
 
-    public static ClockReading Read(ref WireReader reader)
+    public static ClockReading Read(ref FieldReader reader)
     {
         ClockTime time = ClockTime.Read(ref reader);
         List<(NodeId, long)> wallClocks = [];
-        for (int left = reader.Count(CommandCodec.ListMax); left > 0 && !reader.Failed; left--)
+        for (int remaining = reader.Count(CommandCodec.ListMax); remaining > 0 && !reader.Failed; remaining--)
             wallClocks.Add((new NodeId(reader.Varint(long.MaxValue)), reader.Varint(ClockTime.MillisMax)));
         return new ClockReading(time, wallClocks);
     }
 
-    public void Write(WireWriter writer)
+    public void Write(FieldWriter writer)
     {
         time.Write(writer);
         writer.Varint(wallClocks.Count);

@@ -12,12 +12,12 @@ internal readonly record struct ClockTime(long Running, long Total)
 
     public static ClockTime operator -(ClockTime left, ClockTime right) => new(left.Running - right.Running, left.Total - right.Total);
 
-    public static ClockTime Read(ref WireReader reader) => new(reader.Varint(MillisMax), reader.Varint(MillisMax));
+    public static ClockTime Read(ref FieldReader reader) => new(reader.Varint(MillisMax), reader.Varint(MillisMax));
 
     /// <summary>The time on the scale that a lease uses.</summary>
-    public long For(long lease) => ExpiryLeaseIds.Contains(lease) ? Total : Running;
+    public long ForLease(long lease) => ExpiryLeaseIds.Contains(lease) ? Total : Running;
 
-    public void Write(WireWriter writer)
+    public void Write(FieldWriter writer)
     {
         writer.Varint(Running);
         writer.Varint(Total);

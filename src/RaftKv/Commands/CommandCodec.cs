@@ -15,8 +15,8 @@ namespace RaftKv.Commands;
 /// rejects a command that is newer than the active format, because members of older builds could not apply it.
 /// </summary>
 /// <remarks>
-/// One tagged command follows the format. A new command takes the next tag, and <see cref="Since"/> gives its first format. Existing encodings never
-/// change. Keys, values and lists are length-prefixed. Decoding never throws, and allocates at most a small multiple of the input size.
+/// One tagged command follows the format. A new command takes the next tag, and <see cref="MinFormatOf"/> gives its first format. Existing encodings
+/// never change. Keys, values and lists are length-prefixed. Decoding never throws, and allocates at most a small multiple of the input size.
 /// </remarks>
 internal static class CommandCodec
 {
@@ -27,22 +27,22 @@ internal static class CommandCodec
     public const int ListMax = 1 << 16;
 
     /// <summary>The maximum initial capacity of a decoded list, so that a forged count cannot cause a large allocation.</summary>
-    public const int TrustedCapacity = 16;
+    public const int InitialCapacityMax = 16;
 
     private const byte PutTag = 1;
     private const byte DeleteTag = 2;
     private const byte RangeTag = 3;
     private const byte TransactionTag = 4;
     private const byte CompactTag = 5;
-    private const byte PutWithTag = 6;
+    private const byte ExtendedPutTag = 6;
     private const byte GrantLeaseTag = 7;
     private const byte RevokeLeaseTag = 8;
     private const byte ReadLeasesTag = 9;
-    private const byte RangeWithTag = 10;
+    private const byte ExtendedRangeTag = 10;
     private const byte ChangeRecordsTag = 11;
     private const byte SessionTag = 12;
     private const byte ChangeAlarmTag = 13;
-    private const byte PlaceBlobsTag = 14;
+    private const byte WriteBlobsTag = 14;
     private const byte LoadTag = 15;
     private const byte ReadClockTag = 16;
     private const byte EraseTag = 17;
@@ -55,24 +55,24 @@ internal static class CommandCodec
     private const byte DescendingFlag = 4;
 
     /// <summary>The format that introduced a tag.</summary>
-    private static byte Since(byte tag) => tag switch
+    private static byte MinFormatOf(byte tag) => tag switch
     {
         <= CompactTag => MachineFormat.First,
-        <= PlaceBlobsTag => MachineFormat.Second,
+        <= WriteBlobsTag => MachineFormat.Second,
         LoadTag => MachineFormat.Fourth,
         ReadClockTag => MachineFormat.Sixth,
         EraseTag => MachineFormat.Seventh,
         _ => MachineFormat.Eighth,
     };
 
-    /// <summary>Measures a command before it is written with <see cref="Write(StoreCommand, WireWriter, in SessionStamp)"/>.</summary>
-    public static void Measure(StoreCommand command, WireWriter writer, in SessionStamp stamp = default) => WriteCommand(writer, command, stamp);
+    /// <summary>Measures a command before it is written with <see cref="Write(StoreCommand, FieldWriter, in SessionStamp)"/>.</summary>
+    public static void Measure(StoreCommand command, FieldWriter writer, in SessionStamp stamp = default) => WriteCommand(writer, command, stamp);
 
     /// <summary>Writes a command.</summary>
     /// <param name="command">The command.</param>
     /// <param name="measured">The writer that was passed to <see cref="Measure"/>.</param>
     /// <param name="stamp">The session stamp that was passed to <see cref="Measure"/>.</param>
-    public static ReadOnlyMemory<byte> Write(StoreCommand command, WireWriter measured, in SessionStamp stamp = default)
+    public static ReadOnlyMemory<byte> Write(StoreCommand command, FieldWriter measured, in SessionStamp stamp = default)
     {
         measured.Begin();
         WriteCommand(measured, command, stamp);
@@ -81,7 +81,7 @@ internal static class CommandCodec
 
     public static ReadOnlyMemory<byte> Write(StoreCommand command, in SessionStamp stamp = default)
     {
-        WireWriter writer = new();
+        FieldWriter writer = new();
         Measure(command, writer, stamp);
         return Write(command, writer, stamp);
     }
@@ -98,9 +98,9 @@ internal static class CommandCodec
     /// <param name="stamp">The session stamp. Its session is 0 if the command has none.</param>
     public static OperationStatus TryRead(ReadOnlyMemory<byte> source, int format, out StoreCommand? command, out SessionStamp stamp)
     {
-        WireReader reader = new(source);
+        FieldReader reader = new(source);
         command = null;
-        byte tag = ReadStart(ref reader, format, out stamp);
+        byte tag = ReadHeader(ref reader, format, out stamp);
         StoreCommand? read = tag == ReserveTag ? ReadWithReserve(ref reader) : ReadCommand(ref reader, tag);
         if (read is null || !reader.Complete)
             return OperationStatus.InvalidData;
@@ -115,9 +115,9 @@ internal static class CommandCodec
     public static bool TryReadPut(
         ReadOnlyMemory<byte> source, int format, out SessionStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
     {
-        WireReader reader = new(source);
+        FieldReader reader = new(source);
         (key, value) = (default, default);
-        if (ReadStart(ref reader, format, out stamp) != PutTag || reader.Flag())
+        if (ReadHeader(ref reader, format, out stamp) != PutTag || reader.Flag())
             return false;
         (key, value) = (ReadKey(ref reader), reader.Bytes());
         return reader.Complete;
@@ -126,12 +126,12 @@ internal static class CommandCodec
     /// <summary>Whether the bytes begin with the tag of a command that may compact the history.</summary>
     public static bool IsCompaction(ReadOnlyMemory<byte> source, int format)
     {
-        WireReader reader = new(source);
-        return ReadStart(ref reader, format, out _) is CompactTag or EraseTag;
+        FieldReader reader = new(source);
+        return ReadHeader(ref reader, format, out _) is CompactTag or EraseTag;
     }
 
     // Returns the command's tag, or the invalid tag 0 if the command's format is not active.
-    private static byte ReadStart(ref WireReader reader, int format, out SessionStamp stamp)
+    private static byte ReadHeader(ref FieldReader reader, int format, out SessionStamp stamp)
     {
         stamp = default;
         reader.Format = reader.Byte();
@@ -144,7 +144,7 @@ internal static class CommandCodec
         return ReadTag(ref reader);
     }
 
-    private static StoreCommand? ReadWithReserve(ref WireReader reader)
+    private static StoreCommand? ReadWithReserve(ref FieldReader reader)
     {
         ReserveUse use = (ReserveUse)reader.Byte();
         StoreCommand? command = ReadCommand(ref reader, ReadTag(ref reader));
@@ -154,7 +154,7 @@ internal static class CommandCodec
         return command;
     }
 
-    private static StoreCommand? ReadCommand(ref WireReader reader, byte tag) => tag switch
+    private static StoreCommand? ReadCommand(ref FieldReader reader, byte tag) => tag switch
     {
         CompactTag => new CompactCommand(reader.Fixed()),
         GrantLeaseTag => new GrantLeaseCommand(reader.Fixed(), reader.Varint(long.MaxValue)),
@@ -164,50 +164,50 @@ internal static class CommandCodec
         ReadClockTag => new ReadLeasesCommand(reader.Varint(long.MaxValue), ReadReadings(ref reader), ClockReading.Read(ref reader)),
         ChangeAlarmTag => ReadAlarm(ref reader),
         EraseTag => ReadErasure(ref reader),
-        PlaceBlobsTag => ReadBlobs(ref reader),
+        WriteBlobsTag => ReadBlobs(ref reader),
         LoadTag => new LoadCommand(reader.Bytes(), reader.Varint(long.MaxValue), reader.Bytes()),
-        PutTag or PutWithTag or DeleteTag or TransactionTag when ReadOperation(ref reader, tag, 0) is { } operation =>
+        PutTag or ExtendedPutTag or DeleteTag or TransactionTag when ReadOperation(ref reader, tag, 0) is { } operation =>
             new OperationCommand(operation),
         _ => null,
     };
 
-    private static void Tag(WireWriter writer, byte tag)
+    private static void WriteTag(FieldWriter writer, byte tag)
     {
-        writer.RaiseFirst(Since(tag));
+        writer.RaiseFirstByte(MinFormatOf(tag));
         writer.Byte(tag);
     }
 
     // Returns the invalid tag 0 if the command's format does not have the tag.
-    private static byte ReadTag(ref WireReader reader)
+    private static byte ReadTag(ref FieldReader reader)
     {
         byte tag = reader.Byte();
-        return Since(tag) <= reader.Format ? tag : (byte)0;
+        return MinFormatOf(tag) <= reader.Format ? tag : (byte)0;
     }
 
-    private static void WriteStart(WireWriter writer, StoreCommand command, in SessionStamp stamp)
+    private static void WriteHeader(FieldWriter writer, StoreCommand command, in SessionStamp stamp)
     {
         writer.Byte(MachineFormat.First);
         if (stamp.Session != 0)
         {
-            Tag(writer, SessionTag);
+            WriteTag(writer, SessionTag);
             writer.Fixed(stamp.Session);
             writer.Varint((stamp.Slot * 2) + (stamp.IsNew ? 1 : 0));
             writer.Varint(stamp.Sequence);
         }
         if (command.Reserve != ReserveUse.None)
         {
-            Tag(writer, ReserveTag);
+            WriteTag(writer, ReserveTag);
             writer.Byte((byte)command.Reserve);
         }
     }
 
-    private static void WriteCommand(WireWriter writer, StoreCommand command, in SessionStamp stamp)
+    private static void WriteCommand(FieldWriter writer, StoreCommand command, in SessionStamp stamp)
     {
-        WriteStart(writer, command, stamp);
+        WriteHeader(writer, command, stamp);
         switch (command)
         {
             case CompactCommand compact:
-                Tag(writer, CompactTag);
+                WriteTag(writer, CompactTag);
                 writer.Fixed(compact.Revision);
                 break;
             case PutCommand put:
@@ -217,20 +217,20 @@ internal static class CommandCodec
                 WriteOperation(writer, operation.Operation);
                 break;
             case GrantLeaseCommand grant:
-                Tag(writer, GrantLeaseTag);
+                WriteTag(writer, GrantLeaseTag);
                 writer.Fixed(grant.Lease);
                 writer.Varint(grant.TimeToLive);
                 break;
             case RevokeLeaseCommand revoke:
-                Tag(writer, RevokeLeaseTag);
+                WriteTag(writer, RevokeLeaseTag);
                 writer.Fixed(revoke.Lease);
                 break;
             case ChangeRecordsCommand change:
-                Tag(writer, ChangeRecordsTag);
+                WriteTag(writer, ChangeRecordsTag);
                 WriteChanges(writer, change.Changes);
                 break;
             case ReadLeasesCommand read:
-                Tag(writer, read.Clock is null ? ReadLeasesTag : ReadClockTag);
+                WriteTag(writer, read.Clock is null ? ReadLeasesTag : ReadClockTag);
                 writer.Varint(read.Term);
                 WriteReadings(writer, read.Readings);
                 read.Clock?.Write(writer);
@@ -241,12 +241,12 @@ internal static class CommandCodec
             case EraseCommand erase:
                 WriteErasure(writer, erase);
                 break;
-            case PlaceBlobsCommand place:
-                Tag(writer, PlaceBlobsTag);
-                WriteBlobs(writer, place.Blobs);
+            case WriteBlobsCommand blobs:
+                WriteTag(writer, WriteBlobsTag);
+                WriteBlobs(writer, blobs.Blobs);
                 break;
             case LoadCommand load:
-                Tag(writer, LoadTag);
+                WriteTag(writer, LoadTag);
                 writer.Bytes(load.Source.Span);
                 writer.Varint(load.Offset);
                 writer.Bytes(load.Piece.Span);
@@ -256,10 +256,10 @@ internal static class CommandCodec
         }
     }
 
-    private static void WriteBlobs(WireWriter writer, IReadOnlyList<PlacedBlob> blobs)
+    private static void WriteBlobs(FieldWriter writer, IReadOnlyList<BlobChange> blobs)
     {
         writer.Varint(blobs.Count);
-        foreach (PlacedBlob blob in blobs)
+        foreach (BlobChange blob in blobs)
         {
             writer.Bytes(blob.Name.Span);
             writer.Flag(blob.IsDeletion);
@@ -267,31 +267,31 @@ internal static class CommandCodec
         }
     }
 
-    private static PlaceBlobsCommand ReadBlobs(ref WireReader reader)
+    private static WriteBlobsCommand ReadBlobs(ref FieldReader reader)
     {
         int count = reader.Count(ListMax);
-        List<PlacedBlob> blobs = new(Math.Min(count, TrustedCapacity));
+        List<BlobChange> blobs = new(Math.Min(count, InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
         {
             ReadOnlyMemory<byte> name = ReadKey(ref reader);
             if (name.Length > BlobNames.BytesMax)
                 reader.Fail();
             bool isDeletion = reader.Flag();
-            blobs.Add(new PlacedBlob(name, reader.Bytes(), isDeletion));
+            blobs.Add(new BlobChange(name, reader.Bytes(), isDeletion));
         }
-        return new PlaceBlobsCommand(blobs);
+        return new WriteBlobsCommand(blobs);
     }
 
-    private static void WriteErasure(WireWriter writer, EraseCommand erase)
+    private static void WriteErasure(FieldWriter writer, EraseCommand erase)
     {
-        Tag(writer, EraseTag);
+        WriteTag(writer, EraseTag);
         writer.Byte((byte)erase.Step);
         writer.Varint(erase.Revision);
         writer.Varint(erase.Member);
         writer.Bytes(erase.Text.Span);
     }
 
-    private static EraseCommand ReadErasure(ref WireReader reader)
+    private static EraseCommand ReadErasure(ref FieldReader reader)
     {
         ErasureStep step = (ErasureStep)reader.Byte();
         if (step is < ErasureStep.Request or > ErasureStep.Done)
@@ -299,16 +299,16 @@ internal static class CommandCodec
         return new EraseCommand(step, reader.Varint(long.MaxValue), reader.Varint(long.MaxValue), reader.Bytes());
     }
 
-    private static void WriteAlarm(WireWriter writer, ChangeAlarmCommand alarm)
+    private static void WriteAlarm(FieldWriter writer, ChangeAlarmCommand alarm)
     {
-        Tag(writer, ChangeAlarmTag);
+        WriteTag(writer, ChangeAlarmTag);
         writer.Byte((byte)alarm.Alarm.Kind);
         writer.Varint(alarm.Alarm.Member.Value);
         writer.Flag(alarm.Alarm.EndsByItself);
-        writer.Flag(alarm.IsOver);
+        writer.Flag(alarm.Clears);
     }
 
-    private static ChangeAlarmCommand ReadAlarm(ref WireReader reader)
+    private static ChangeAlarmCommand ReadAlarm(ref FieldReader reader)
     {
         AlarmKind kind = (AlarmKind)reader.Byte();
         if (kind is < AlarmKind.NoSpace or > AlarmKind.Corrupt)
@@ -317,7 +317,7 @@ internal static class CommandCodec
         return new ChangeAlarmCommand(alarm, reader.Flag());
     }
 
-    private static void WriteOperation(WireWriter writer, Operation operation)
+    private static void WriteOperation(FieldWriter writer, Operation operation)
     {
         switch (operation)
         {
@@ -325,15 +325,15 @@ internal static class CommandCodec
                 WritePut(writer, put);
                 break;
             case DeleteOperation delete:
-                Tag(writer, DeleteTag);
+                WriteTag(writer, DeleteTag);
                 writer.Flag(delete.ReturnPrevious);
                 WriteRange(writer, delete.Keys);
                 break;
             case RangeOperation range:
-                WriteRead(writer, range);
+                WriteRangeOperation(writer, range);
                 break;
             case TransactionOperation nested:
-                Tag(writer, TransactionTag);
+                WriteTag(writer, TransactionTag);
                 WriteTransaction(writer, nested.Transaction);
                 break;
             default:
@@ -341,7 +341,7 @@ internal static class CommandCodec
         }
     }
 
-    private static Operation? ReadOperation(ref WireReader reader, byte tag, int depth)
+    private static Operation? ReadOperation(ref FieldReader reader, byte tag, int depth)
     {
         switch (tag)
         {
@@ -350,8 +350,8 @@ internal static class CommandCodec
                 ReadOnlyMemory<byte> key = ReadKey(ref reader);
                 ReadOnlyMemory<byte> value = reader.Bytes();
                 return new PutOperation(key, value, putPrevious ? new PutOptions { ReturnPrevious = true } : PutOptions.Default);
-            case PutWithTag:
-                return ReadPutWith(ref reader);
+            case ExtendedPutTag:
+                return ReadExtendedPut(ref reader);
             case DeleteTag:
                 bool deletePrevious = reader.Flag();
                 return new DeleteOperation(ReadRange(ref reader), deletePrevious);
@@ -360,8 +360,8 @@ internal static class CommandCodec
                 KeyRange range = ReadRange(ref reader);
                 int limit = (int)reader.Varint(int.MaxValue);
                 return new RangeOperation(range, new RangeOptions { Limit = limit, Revision = reader.Fixed(), KeysOnly = keysOnly });
-            case RangeWithTag:
-                return ReadReadWith(ref reader);
+            case ExtendedRangeTag:
+                return ReadExtendedRange(ref reader);
             case TransactionTag when depth < DepthMax:
                 return new TransactionOperation(ReadTransaction(ref reader, depth + 1));
             default:
@@ -370,19 +370,19 @@ internal static class CommandCodec
         }
     }
 
-    private static SessionStamp ReadStamp(ref WireReader reader)
+    private static SessionStamp ReadStamp(ref FieldReader reader)
     {
         long session = reader.Fixed();
-        int place = (int)reader.Varint((2 * SessionStamp.SlotsMax) - 1);
+        int slotAndFlag = (int)reader.Varint((2 * SessionStamp.SlotsMax) - 1);
         long sequence = reader.Varint(long.MaxValue);
         if (session == 0 || sequence == 0)
             reader.Fail();
-        return new SessionStamp(session, place / 2, sequence, place % 2 == 1);
+        return new SessionStamp(session, slotAndFlag / 2, sequence, slotAndFlag % 2 == 1);
     }
 
-    private static void WritePut(WireWriter writer, PutOperation put)
+    private static void WritePut(FieldWriter writer, PutOperation put)
     {
-        Tag(writer, put.IsPlain ? PutTag : PutWithTag);
+        WriteTag(writer, put.IsPlain ? PutTag : ExtendedPutTag);
         if (put.IsPlain)
         {
             writer.Flag(put.ReturnPrevious);
@@ -397,7 +397,7 @@ internal static class CommandCodec
         writer.Bytes(put.Value.Span);
     }
 
-    private static PutOperation ReadPutWith(ref WireReader reader)
+    private static PutOperation ReadExtendedPut(ref FieldReader reader)
     {
         byte flags = reader.Byte();
         if (flags > (1 | KeepsValueFlag | KeepsLeaseFlag))
@@ -412,10 +412,10 @@ internal static class CommandCodec
         return new PutOperation(ReadKey(ref reader), reader.Bytes(), options);
     }
 
-    private static void WriteRead(WireWriter writer, RangeOperation range)
+    private static void WriteRangeOperation(FieldWriter writer, RangeOperation range)
     {
         RangeOptions options = range.Options;
-        Tag(writer, options.IsPlain ? RangeTag : RangeWithTag);
+        WriteTag(writer, options.IsPlain ? RangeTag : ExtendedRangeTag);
         int flags = (options.KeysOnly ? 1 : 0) | (options.CountOnly ? CountOnlyFlag : 0) | (options.Descending ? DescendingFlag : 0);
         writer.Byte((byte)flags);
         WriteRange(writer, range.Keys);
@@ -430,7 +430,7 @@ internal static class CommandCodec
         writer.Varint(options.CreateRevisionMax);
     }
 
-    private static RangeOperation ReadReadWith(ref WireReader reader)
+    private static RangeOperation ReadExtendedRange(ref FieldReader reader)
     {
         byte flags = reader.Byte();
         KeyRange range = ReadRange(ref reader);
@@ -453,7 +453,7 @@ internal static class CommandCodec
     }
 
     // The expected version is encoded plus one, so that 0 can mean any version.
-    private static void WriteChanges(WireWriter writer, IReadOnlyList<RecordChange> changes)
+    private static void WriteChanges(FieldWriter writer, IReadOnlyList<RecordChange> changes)
     {
         writer.Varint(changes.Count);
         foreach (RecordChange change in changes)
@@ -465,10 +465,10 @@ internal static class CommandCodec
         }
     }
 
-    private static List<RecordChange> ReadChanges(ref WireReader reader)
+    private static List<RecordChange> ReadChanges(ref FieldReader reader)
     {
         int count = reader.Count(ListMax);
-        List<RecordChange> changes = new(Math.Min(count, TrustedCapacity));
+        List<RecordChange> changes = new(Math.Min(count, InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
         {
             ReadOnlyMemory<byte> name = ReadKey(ref reader);
@@ -486,27 +486,27 @@ internal static class CommandCodec
         return changes;
     }
 
-    public static void WriteReadings(WireWriter writer, IReadOnlyList<LeaseReading> readings)
+    public static void WriteReadings(FieldWriter writer, IReadOnlyList<LeaseReading> readings)
     {
         writer.Varint(readings.Count);
         foreach (LeaseReading reading in readings)
         {
             writer.Fixed(reading.Id);
-            writer.Varint(reading.Grant);
+            writer.Varint(reading.GrantIndex);
             writer.Varint(reading.Remaining);
         }
     }
 
-    public static List<LeaseReading> ReadReadings(ref WireReader reader, long remainingMax = long.MaxValue)
+    public static List<LeaseReading> ReadReadings(ref FieldReader reader, long remainingMax = long.MaxValue)
     {
         int count = reader.Count(ListMax);
-        List<LeaseReading> readings = new(Math.Min(count, TrustedCapacity));
+        List<LeaseReading> readings = new(Math.Min(count, InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
             readings.Add(new LeaseReading(reader.Fixed(), reader.Varint(long.MaxValue), reader.Varint(remainingMax)));
         return readings;
     }
 
-    private static void WriteTransaction(WireWriter writer, Transaction transaction)
+    private static void WriteTransaction(FieldWriter writer, Transaction transaction)
     {
         writer.Varint(transaction.Compares.Count);
         foreach (Compare compare in transaction.Compares)
@@ -515,17 +515,17 @@ internal static class CommandCodec
         WriteBranch(writer, transaction.Failure);
     }
 
-    private static void WriteBranch(WireWriter writer, IReadOnlyList<Operation> operations)
+    private static void WriteBranch(FieldWriter writer, IReadOnlyList<Operation> operations)
     {
         writer.Varint(operations.Count);
         foreach (Operation operation in operations)
             WriteOperation(writer, operation);
     }
 
-    private static Transaction ReadTransaction(ref WireReader reader, int depth)
+    private static Transaction ReadTransaction(ref FieldReader reader, int depth)
     {
         int count = reader.Count(ListMax);
-        List<Compare> compares = new(Math.Min(count, TrustedCapacity));
+        List<Compare> compares = new(Math.Min(count, InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
             compares.Add(ReadCompare(ref reader));
         IReadOnlyList<Operation> success = ReadBranch(ref reader, depth);
@@ -533,12 +533,12 @@ internal static class CommandCodec
         return reader.Failed ? Transaction.When() : new Transaction(compares, success, failure);
     }
 
-    private static IReadOnlyList<Operation> ReadBranch(ref WireReader reader, int depth)
+    private static IReadOnlyList<Operation> ReadBranch(ref FieldReader reader, int depth)
     {
         int count = reader.Count(ListMax);
         if (count == 0)
             return Array.Empty<Operation>();
-        List<Operation> operations = new(Math.Min(count, TrustedCapacity));
+        List<Operation> operations = new(Math.Min(count, InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
         {
             if (ReadOperation(ref reader, ReadTag(ref reader), depth) is { } operation)
@@ -547,10 +547,10 @@ internal static class CommandCodec
         return operations;
     }
 
-    private static void WriteCompare(WireWriter writer, Compare compare)
+    private static void WriteCompare(FieldWriter writer, Compare compare)
     {
         if (compare.Target == CompareTarget.Lease)
-            writer.RaiseFirst(MachineFormat.Second);
+            writer.RaiseFirstByte(MachineFormat.Second);
         writer.Byte((byte)compare.Target);
         writer.Byte((byte)compare.Relation);
         WriteRange(writer, compare.Keys);
@@ -560,7 +560,7 @@ internal static class CommandCodec
             writer.Fixed(compare.Number);
     }
 
-    private static Compare ReadCompare(ref WireReader reader)
+    private static Compare ReadCompare(ref FieldReader reader)
     {
         CompareTarget target = (CompareTarget)reader.Byte();
         CompareRelation relation = (CompareRelation)reader.Byte();
@@ -573,7 +573,7 @@ internal static class CommandCodec
             : new Compare(range, target, relation, reader.Fixed(), default);
     }
 
-    private static void WriteRange(WireWriter writer, KeyRange range)
+    private static void WriteRange(FieldWriter writer, KeyRange range)
     {
         writer.Byte(range.IsSingle ? (byte)0 : range.End is null ? (byte)1 : (byte)2);
         writer.Bytes(range.Start.Span);
@@ -581,7 +581,7 @@ internal static class CommandCodec
             writer.Bytes(end.Span);
     }
 
-    private static KeyRange ReadRange(ref WireReader reader)
+    private static KeyRange ReadRange(ref FieldReader reader)
     {
         byte shape = reader.Byte();
         ReadOnlyMemory<byte> start = ReadKey(ref reader);
@@ -599,7 +599,7 @@ internal static class CommandCodec
         }
     }
 
-    private static ReadOnlyMemory<byte> ReadKey(ref WireReader reader)
+    private static ReadOnlyMemory<byte> ReadKey(ref FieldReader reader)
     {
         ReadOnlyMemory<byte> key = reader.Bytes();
         if (key.IsEmpty)

@@ -17,8 +17,8 @@ internal static class ExpiryLeaseIds
     public static bool Contains(long id) => (id & ~SuffixMask) == First;
 
     /// <summary>Maps a random number into the range.</summary>
-    public static long Inside(long random) => First | Math.Max(1, random & SuffixMask);
+    public static long MapIntoRange(long random) => First | Math.Max(1, random & SuffixMask);
 
     /// <summary>Maps a random number to an ID outside the range. It is positive, like the IDs that etcd generates.</summary>
-    public static long Outside(long random) => Math.Max(1, (random & long.MaxValue) is var id && Contains(id) ? id & SuffixMask : id);
+    public static long MapOutsideRange(long random) => Math.Max(1, (random & long.MaxValue) is var id && Contains(id) ? id & SuffixMask : id);
 }

@@ -2,9 +2,9 @@ namespace RaftKv.Commands;
 
 /// <summary>A lease's remaining time, as a leader measured it.</summary>
 /// <param name="Id">The lease.</param>
-/// <param name="Grant">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
-/// <param name="Remaining">Milliseconds; 0 if the lease has expired; <see cref="Held"/>; or <see cref="Unused"/>.</param>
-internal readonly record struct LeaseReading(long Id, long Grant, long Remaining)
+/// <param name="GrantIndex">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
+/// <param name="Remaining">Milliseconds; 0 if the lease has expired; <see cref="NoDeadline"/>; or <see cref="Unused"/>.</param>
+internal readonly record struct LeaseReading(long Id, long GrantIndex, long Remaining)
 {
     /// <summary>The maximum size of a reading in a command.</summary>
     public const int BytesMax = 26;
@@ -12,11 +12,11 @@ internal readonly record struct LeaseReading(long Id, long Grant, long Remaining
     /// <summary>
     /// Marks a lease that has no logged deadline. The leader may renew it without a log entry, so the next leader must give it its full time to live.
     /// </summary>
-    public const long Held = ClockTime.MillisMax;
+    public const long NoDeadline = ClockTime.MillisMax;
 
     /// <summary>
     /// Marks a lease that seems unused (format 6 and later). The lease is removed if it has no keys when the reading is applied. Otherwise it is
     /// unchanged.
     /// </summary>
-    public const long Unused = Held + 1;
+    public const long Unused = NoDeadline + 1;
 }

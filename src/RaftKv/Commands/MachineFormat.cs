@@ -11,7 +11,7 @@ internal static class MachineFormat
     /// <summary>Puts, deletions, ranges, transactions and compaction.</summary>
     public const int First = 1;
 
-    /// <summary>A command whose response would exceed <see cref="AnswerSize.BytesMax"/> changes nothing.</summary>
+    /// <summary>A command whose response would exceed <see cref="ResponseSize.BytesMax"/> changes nothing.</summary>
     public const int Second = 2;
 
     /// <summary>Adds no command. It enables format 4 of the store's file.</summary>

@@ -18,7 +18,7 @@ internal static class ResultCodec
 
     public static ReadOnlyMemory<byte> Write(in StoreResult result)
     {
-        WireWriter writer = new();
+        FieldWriter writer = new();
         WriteResult(writer, result);
         writer.Begin();
         WriteResult(writer, result);
@@ -26,19 +26,19 @@ internal static class ResultCodec
     }
 
     /// <summary>Like <see cref="Write(in StoreResult)"/>, but small results share an array.</summary>
-    public static ReadOnlyMemory<byte> Write(in StoreResult result, AnswerMemory memory)
+    public static ReadOnlyMemory<byte> Write(in StoreResult result, ResponseAllocator memory)
     {
-        WireWriter writer = memory.Writer;
+        FieldWriter writer = memory.Writer;
         writer.Reuse();
         WriteResult(writer, result);
-        if (writer.Length > AnswerMemory.AnswerBytesMax)
+        if (writer.Length > ResponseAllocator.ResponseBytesMax)
             return Write(result);
         memory.Begin(writer);
         WriteResult(writer, result);
         return memory.End(writer);
     }
 
-    private static void WriteResult(WireWriter writer, in StoreResult result)
+    private static void WriteResult(FieldWriter writer, in StoreResult result)
     {
         writer.Byte(Version);
         writer.Byte((byte)result.Status);
@@ -56,14 +56,14 @@ internal static class ResultCodec
 
     public static OperationStatus TryRead(ReadOnlyMemory<byte> source, out StoreResult result)
     {
-        WireReader reader = new(source);
+        FieldReader reader = new(source);
         result = default;
         if (reader.Byte() != Version)
             return OperationStatus.InvalidData;
         StoreStatus status = (StoreStatus)reader.Byte();
         if (status is < StoreStatus.Applied or > StoreStatus.Alarmed)
             return OperationStatus.InvalidData;
-        StoreResult read = new()
+        StoreResult decoded = new()
         {
             Status = status,
             Revision = reader.Varint(long.MaxValue),
@@ -74,17 +74,17 @@ internal static class ResultCodec
         };
         if (!reader.Complete)
             return OperationStatus.InvalidData;
-        result = read;
+        result = decoded;
         return OperationStatus.Done;
     }
 
-    private static OperationResult? ReadOptional(ref WireReader reader)
+    private static OperationResult? ReadOptional(ref FieldReader reader)
     {
         byte tag = reader.Byte();
         return tag == NothingTag ? null : ReadOperation(ref reader, tag, 0);
     }
 
-    private static void WriteOperation(WireWriter writer, OperationResult result)
+    private static void WriteOperation(FieldWriter writer, OperationResult result)
     {
         switch (result)
         {
@@ -117,7 +117,7 @@ internal static class ResultCodec
         }
     }
 
-    private static void WritePut(WireWriter writer, long revision, KeyValue? previous)
+    private static void WritePut(FieldWriter writer, long revision, KeyValue? previous)
     {
         writer.Byte(PutTag);
         writer.Varint(revision);
@@ -126,7 +126,7 @@ internal static class ResultCodec
             WritePair(writer, previous);
     }
 
-    private static OperationResult? ReadOperation(ref WireReader reader, byte tag, int depth)
+    private static OperationResult? ReadOperation(ref FieldReader reader, byte tag, int depth)
     {
         long revision = reader.Varint(long.MaxValue);
         switch (tag)
@@ -149,10 +149,10 @@ internal static class ResultCodec
         }
     }
 
-    private static List<OperationResult> ReadResults(ref WireReader reader, int depth)
+    private static List<OperationResult> ReadResults(ref FieldReader reader, int depth)
     {
         int count = reader.Count(CommandCodec.ListMax);
-        List<OperationResult> results = new(Math.Min(count, CommandCodec.TrustedCapacity));
+        List<OperationResult> results = new(Math.Min(count, CommandCodec.InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
         {
             if (ReadOperation(ref reader, reader.Byte(), depth) is { } result)
@@ -161,14 +161,14 @@ internal static class ResultCodec
         return results;
     }
 
-    private static void WritePairs(WireWriter writer, IReadOnlyList<KeyValue> pairs)
+    private static void WritePairs(FieldWriter writer, IReadOnlyList<KeyValue> pairs)
     {
         writer.Varint(pairs.Count);
         foreach (KeyValue pair in pairs)
             WritePair(writer, pair);
     }
 
-    private static void WritePair(WireWriter writer, KeyValue pair)
+    private static void WritePair(FieldWriter writer, KeyValue pair)
     {
         writer.Bytes(pair.Key.Span);
         writer.Bytes(pair.Value.Span);
@@ -178,16 +178,16 @@ internal static class ResultCodec
         writer.Lease(pair.Lease);
     }
 
-    private static List<KeyValue> ReadPairs(ref WireReader reader, int max)
+    private static List<KeyValue> ReadPairs(ref FieldReader reader, int max)
     {
         int count = reader.Count(max);
-        List<KeyValue> pairs = new(Math.Min(count, CommandCodec.TrustedCapacity));
+        List<KeyValue> pairs = new(Math.Min(count, CommandCodec.InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
             pairs.Add(ReadPair(ref reader));
         return pairs;
     }
 
-    private static KeyValue ReadPair(ref WireReader reader) => new()
+    private static KeyValue ReadPair(ref FieldReader reader) => new()
     {
         Key = reader.Bytes(),
         Value = reader.Bytes(),

@@ -13,13 +13,13 @@ internal abstract class StoreCommand
     }
 
     /// <summary>Whether the command can permanently grow the store. Such commands are rejected while an alarm is active.</summary>
-    public virtual bool TakesRoom => false;
+    public virtual bool GrowsStore => false;
 
     /// <summary>Whether the command may use the reserve, and so passes the alarm <see cref="AlarmKind.NoSpace"/>.</summary>
     public ReserveUse Reserve { get; set; }
 
     /// <summary>Called when the command has its response and the sender no longer uses it.</summary>
-    public virtual void Answered()
+    public virtual void OnCompleted()
     {
         // Most commands are not pooled.
     }
@@ -30,20 +30,20 @@ internal sealed class PutCommand : StoreCommand
 {
     public PutOperation Operation { get; } = new(default, default, PutOptions.Default);
 
-    public override bool TakesRoom => true;
+    public override bool GrowsStore => true;
 
-    public static PutCommand Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
+    public static PutCommand Rent(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
     {
-        PutCommand command = SharedPool<PutCommand>.Take();
+        PutCommand command = SharedPool<PutCommand>.Rent();
         command.Operation.Set(key, value, options ?? PutOptions.Default);
         return command;
     }
 
-    public override void Answered()
+    public override void OnCompleted()
     {
         Operation.Set(default, default, PutOptions.Default);
         Reserve = ReserveUse.None;
-        SharedPool<PutCommand>.GiveBack(this);
+        SharedPool<PutCommand>.Return(this);
     }
 }
 
@@ -52,7 +52,7 @@ internal sealed class OperationCommand(Operation operation) : StoreCommand
 {
     public Operation Operation => operation;
 
-    public override bool TakesRoom => operation.Puts;
+    public override bool GrowsStore => operation.HasPut;
 }
 
 /// <summary>Removes the history before a revision.</summary>
@@ -86,7 +86,7 @@ internal sealed class GrantLeaseCommand(long lease, long timeToLive) : StoreComm
 
     public long TimeToLive => timeToLive;
 
-    public override bool TakesRoom => true;
+    public override bool GrowsStore => true;
 }
 
 /// <summary>Revokes a lease, and deletes its keys.</summary>
@@ -116,19 +116,19 @@ internal sealed class ChangeRecordsCommand(IReadOnlyList<RecordChange> changes) 
 
 /// <summary>Writes or deletes raw blobs, to replay what the last entries of a former log did to leases and records.</summary>
 /// <remarks>It occurs only in clusters that were bootstrapped from such a log. Every build that can join such a cluster supports it.</remarks>
-internal sealed class PlaceBlobsCommand(IReadOnlyList<PlacedBlob> blobs) : StoreCommand
+internal sealed class WriteBlobsCommand(IReadOnlyList<BlobChange> blobs) : StoreCommand
 {
-    public IReadOnlyList<PlacedBlob> Blobs => blobs;
+    public IReadOnlyList<BlobChange> Blobs => blobs;
 }
 
 /// <summary>Raises or clears an alarm.</summary>
 /// <param name="alarm">The alarm.</param>
-/// <param name="isOver">Whether to clear the alarm.</param>
-internal sealed class ChangeAlarmCommand(StoreAlarm alarm, bool isOver) : StoreCommand
+/// <param name="clears">Whether to clear the alarm.</param>
+internal sealed class ChangeAlarmCommand(StoreAlarm alarm, bool clears) : StoreCommand
 {
     public StoreAlarm Alarm => alarm;
 
-    public bool IsOver => isOver;
+    public bool Clears => clears;
 }
 
 /// <summary>Adds a piece of a backup to a store that has never held a key.</summary>

@@ -18,7 +18,7 @@ internal enum StoreStatus : byte
     /// <summary>The command is not valid in the active format; nothing was changed.</summary>
     Malformed = 4,
 
-    /// <summary>The response would exceed <see cref="AnswerSize.BytesMax"/>; nothing was changed.</summary>
+    /// <summary>The response would exceed <see cref="ResponseSize.BytesMax"/>; nothing was changed.</summary>
     AnswerTooLarge = 5,
 
     /// <summary>The command was applied, but its response was too large to build or to keep. See <see cref="StoreResult.Effect"/>.</summary>
@@ -83,7 +83,7 @@ internal readonly struct StoreResult
     public WriteEffect Effect => (WriteEffect)Number;
 
     /// <summary>
-    /// Whether the response is too large for a session to keep (<see cref="Machine.SessionSlot.AnswerBytesMax"/>). It is not encoded.
+    /// Whether the response is too large for a session to keep (<see cref="Machine.SessionSlot.ResponseBytesMax"/>). It is not encoded.
     /// </summary>
     public bool IsLarge { get; init; }
 

@@ -5,31 +5,31 @@ namespace RaftKv.Coordination;
 /// <summary>The coordination primitives of one store, and the lease pool that they share.</summary>
 internal sealed class Coordinator
 {
-    private static readonly ConditionalWeakTable<IKeyValueStore, Coordinator> All = [];
+    private static readonly ConditionalWeakTable<IKeyValueStore, Coordinator> Instances = [];
 
     private readonly LeasePool _leases;
     private readonly KeyValueStore? _member;
 
     public Coordinator(IKeyValueStore store, TimeProvider time)
     {
-        LeasePool leases = new(store, time, StoreEnvironment.GivenLeaseTimeOf(store));
+        LeasePool leases = new(store, time, StoreEnvironment.CustomLeaseTimeOf(store));
         (_leases, _member) = (leases, StoreEnvironment.MemberOf(store));
         LocalWaiters localWaiters = new();
-        Admission admission = new(store);
+        WaiterAdmission admission = new(store);
         RestoredLeases restored = new(store, time);
         KeyQueues keyQueues = new(store, time);
         ContentionBackoff backoff = new(store, time);
-        Locks = new Locks(time, Line);
-        Semaphores = new Semaphores(time, Line);
-        Elections = new Elections(store, time, restored, Line);
-        Barriers = new Barriers(store, time, leases, admission, Line);
+        Locks = new Locks(time, CreateWaitQueue);
+        Semaphores = new Semaphores(time, CreateWaitQueue);
+        Elections = new Elections(store, time, restored, CreateWaitQueue);
+        Barriers = new Barriers(store, time, leases, admission, CreateWaitQueue);
         Counters = new Counters(store, time, backoff);
         Queues = new Queues(store, time, leases);
-        Services = new Services(store, time, restored, Line);
+        Services = new Services(store, time, restored, CreateWaitQueue);
         Transactions = new OptimisticRunner(store, time, keyQueues, backoff);
         Updates = new UpdatePipeline(store, time, keyQueues, backoff);
 
-        WaitQueue Line(string name) => new(store, leases, localWaiters, admission, name);
+        WaitQueue CreateWaitQueue(string name) => new(store, leases, localWaiters, admission, name);
     }
 
     public Locks Locks { get; }
@@ -54,7 +54,7 @@ internal sealed class Coordinator
     public static Coordinator Of(IKeyValueStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        Coordinator coordinator = All.GetValue(store, static added => new Coordinator(added, StoreEnvironment.TimeOf(added)));
+        Coordinator coordinator = Instances.GetValue(store, static added => new Coordinator(added, StoreEnvironment.TimeOf(added)));
         if (coordinator._member is { HeldLeases: null } member)
             member.HeldLeases = HeldLeasesOf(member);
         return coordinator;
@@ -62,5 +62,5 @@ internal sealed class Coordinator
 
     // Lists the leases of all of a member's coordinators. There is one for the member itself, and one for each of its decorators.
     private static Func<int, long[]> HeldLeasesOf(KeyValueStore member) => countMax =>
-        [.. All.Where(pair => pair.Value._member == member).SelectMany(pair => pair.Value._leases.ListHeld(countMax)).Take(countMax)];
+        [.. Instances.Where(pair => pair.Value._member == member).SelectMany(pair => pair.Value._leases.ListHeld(countMax)).Take(countMax)];
 }

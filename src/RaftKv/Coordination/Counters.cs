@@ -14,7 +14,7 @@ public sealed class Counters
     private readonly Lock _lock = new();
 
     // For each counter with a write in flight, the additions for the next write.
-    private readonly Dictionary<string, Batch> _next = [];
+    private readonly Dictionary<string, Batch> _pendingBatches = [];
 
     internal Counters(IKeyValueStore store, TimeProvider time, ContentionBackoff backoff) => (_store, _time, _backoff) = (store, time, backoff);
 
@@ -31,18 +31,18 @@ public sealed class Counters
         ArgumentException.ThrowIfNullOrEmpty(name);
         cancellationToken.ThrowIfCancellationRequested();
         Batch batch;
-        int own;
+        int index;
         bool isFirst;
         lock (_lock)
         {
-            isFirst = !_next.TryGetValue(name, out Batch? gathered);
-            _next[name] = batch = gathered ?? new Batch();
-            own = batch.Amounts.Count;
+            isFirst = !_pendingBatches.TryGetValue(name, out Batch? pending);
+            _pendingBatches[name] = batch = pending ?? new Batch();
+            index = batch.Amounts.Count;
             batch.Amounts.Add(amount);
         }
         if (isFirst)
             _ = WriteAsync(name);
-        return (await batch.Values.Task.WaitAsync(cancellationToken).InPlace())[own]
+        return (await batch.Values.Task.WaitAsync(cancellationToken).InPlace())[index]
             ?? throw new OverflowException($"Adding {amount} to the counter '{name}' would overflow it. Nothing was added.");
     }
 
@@ -67,22 +67,22 @@ public sealed class Counters
             Batch batch;
             lock (_lock)
             {
-                batch = _next[name];
+                batch = _pendingBatches[name];
                 if (batch.Amounts.Count == 0)
                 {
-                    _next.Remove(name);
+                    _pendingBatches.Remove(name);
                     return;
                 }
-                _next[name] = new Batch();
+                _pendingBatches[name] = new Batch();
             }
             try
             {
                 long?[] values = await AddOnceAsync(name, batch.Amounts).InPlace();
                 InlineCompletion.Complete(_store, () => batch.Values.SetResult(values));
             }
-            catch (Exception failed)
+            catch (Exception error)
             {
-                InlineCompletion.Complete(_store, () => batch.Values.SetException(failed));
+                InlineCompletion.Complete(_store, () => batch.Values.SetException(error));
             }
         }
     }
@@ -93,25 +93,27 @@ public sealed class Counters
         KeyRange key = KeyRange.Single(name);
         await _backoff.WaitAsync(name, CancellationToken.None).InPlace();
         long start = _time.GetTimestamp();
-        KeyValue? known = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
+        KeyValue? current = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
         while (true)
         {
-            long value = Read(known);
+            long value = Read(current);
             long?[] values = new long?[amounts.Count];
             for (int i = 0; i < values.Length; i++)
             {
                 if ((Int128)value + amounts[i] is var sum && sum >= long.MinValue && sum <= long.MaxValue)
                     values[i] = value = (long)sum;
             }
-            byte[] after = Encoding.UTF8.GetBytes(value.ToString(CultureInfo.InvariantCulture));
-            Operation[] put = values.All(static one => one is null) ? [] : [Operation.Put(key.Start, after, PutOptions.KeepingLease(known?.Lease))];
+            byte[] encoded = Encoding.UTF8.GetBytes(value.ToString(CultureInfo.InvariantCulture));
+            Operation[] put = values.All(static result => result is null)
+                ? []
+                : [Operation.Put(key.Start, encoded, PutOptions.KeepingLease(current?.Lease))];
             TransactionResult? added = await _store.TryCommitAsync(
-                Transaction.When(Compare.ModRevision(key).Equal(known?.ModRevision ?? 0)).Then(put).Else(Operation.Range(key))).InPlace();
-            _backoff.Record(name, known, start, writes: added is { Succeeded: false } ? 0 : 1);
+                Transaction.When(Compare.ModRevision(key).Equal(current?.ModRevision ?? 0)).Then(put).Else(Operation.Range(key))).InPlace();
+            _backoff.Record(name, current, start, writes: added is { Succeeded: false } ? 0 : 1);
             if (added is null or { Succeeded: true })
                 return values;
             start = _time.GetTimestamp();
-            known = ((RangeResult)added.Results[0]).Items is [var present] ? present : null;
+            current = ((RangeResult)added.Results[0]).Items is [var pair] ? pair : null;
         }
     }
 

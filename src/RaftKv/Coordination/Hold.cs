@@ -10,36 +10,36 @@ namespace RaftKv.Coordination;
 /// </remarks>
 public abstract class Hold : IAsyncDisposable
 {
-    private readonly WaitEntry _place;
+    private readonly WaitEntry _entry;
 
-    private protected Hold(WaitEntry place)
+    private protected Hold(WaitEntry entry)
     {
-        _place = place;
-        place.Monitor();
+        _entry = entry;
+        entry.StartMonitoring();
     }
 
     /// <summary>
     /// A number that increases with each new holder: the store revision at which this holder asked for the hold. Another system can keep out former
     /// holders by rejecting tokens lower than the highest it has seen.
     /// </summary>
-    public long FencingToken => _place.Revision;
+    public long FencingToken => _entry.Revision;
 
     /// <summary>Canceled when the hold is released or can no longer be relied on. This happens before the lease can expire.</summary>
     /// <remarks>
     /// Callbacks registered on the token run on the thread pool. If someone deletes the holder's key or revokes its lease, the next waiter acquires
     /// the hold immediately, and the token is canceled shortly afterward.
     /// </remarks>
-    public CancellationToken Lost => _place.Lease.Lost;
+    public CancellationToken Lost => _entry.Lease.Lost;
 
     /// <summary>
     /// Whether the hold is still valid. This checks the clock, so it is accurate after a process pause, when <see cref="Lost"/> may lag.
     /// </summary>
-    public bool IsHeld => _place.IsHeld;
+    public bool IsHeld => _entry.IsHeld;
 
     /// <summary>A transaction condition that fails once another caller can acquire the hold. Use it only with the same store.</summary>
-    public Compare Guard => _place.Guard;
+    public Compare Guard => _entry.Guard;
 
-    internal WaitEntry WaitEntry => _place;
+    internal WaitEntry WaitEntry => _entry;
 
     /// <summary>Runs a transaction on the same store, provided that the hold is still valid. The check and the transaction are atomic.</summary>
     /// <param name="transaction">The transaction. It may have its own conditions.</param>
@@ -51,11 +51,11 @@ public abstract class Hold : IAsyncDisposable
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        TransactionResult guarded = await _place.Store.TransactAsync(
-            Transaction.When(Guard, _place.LeaseGuard).Then(Operation.Nested(transaction)), cancellationToken).InPlace();
+        TransactionResult guarded = await _entry.Store.TransactAsync(
+            Transaction.When(Guard, _entry.LeaseGuard).Then(Operation.Nested(transaction)), cancellationToken).InPlace();
         if (guarded.Succeeded)
             return (TransactionResult)guarded.Results[0];
-        _place.Lose();
+        _entry.MarkLost();
         throw new RaftKvException("The lock, leadership or queue item is no longer held. Nothing was written.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.LeaseNotFound,
@@ -65,11 +65,11 @@ public abstract class Hold : IAsyncDisposable
     /// <summary>Releases the hold. It cancels <see cref="Lost"/> first, and then lets the next waiter acquire the hold.</summary>
     /// <returns>The outcome. Only <see cref="ReleaseOutcome.Released"/> confirms that the hold was valid until this call.</returns>
     /// <remarks>Without a quorum, the call returns shortly after the request timeout, and the hold expires after its time to live.</remarks>
-    public ValueTask<ReleaseOutcome> ReleaseAsync() => _place.LeaveAsync();
+    public ValueTask<ReleaseOutcome> ReleaseAsync() => _entry.ReleaseAsync();
 
     /// <summary>
     /// Releases the hold. This is faster than <see cref="ReleaseAsync"/>, because it does not determine the outcome. A second call does nothing.
     /// </summary>
     [SuppressMessage("Usage", "CA1816", Justification = "Nobody else can derive from it, and there is no finalizer.")]
-    public async ValueTask DisposeAsync() => await _place.LeaveAsync(isAsked: false).InPlace();
+    public async ValueTask DisposeAsync() => await _entry.ReleaseAsync(needsOutcome: false).InPlace();
 }

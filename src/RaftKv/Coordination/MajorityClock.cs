@@ -4,5 +4,5 @@ namespace RaftKv.Coordination;
 internal static class MajorityClock
 {
     /// <summary>Returns the latest time that more than half of the clocks have reached.</summary>
-    public static DateTimeOffset Reached(IReadOnlyCollection<DateTimeOffset> clocks) => clocks.Order().ElementAt((clocks.Count - 1) / 2);
+    public static DateTimeOffset MajorityTime(IReadOnlyCollection<DateTimeOffset> clocks) => clocks.Order().ElementAt((clocks.Count - 1) / 2);
 }

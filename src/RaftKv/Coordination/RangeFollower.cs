@@ -20,21 +20,21 @@ internal sealed class RangeFollower<TCopy>(
     IKeyValueStore store, KeyRange range, Func<TCopy?, IEnumerable<(string Key, KeyValue? Pair)>, long, TCopy> apply, TimeProvider time, string owner)
     where TCopy : class
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _stopping = new();
     private TaskCompletionSource _changed = NewSignal();
-    private TCopy? _present;
+    private TCopy? _current;
     private long _revision;
-    private Exception? _ended;
+    private Exception? _endReason;
     private Exception? _failure;
 
-    public TCopy Present => Volatile.Read(ref _present)!;
+    public TCopy Current => Volatile.Read(ref _current)!;
 
     /// <summary>The reason why the updates have ended, or null while they continue.</summary>
-    public Exception? Ended => Volatile.Read(ref _ended);
+    public Exception? EndReason => Volatile.Read(ref _endReason);
 
-    /// <summary>Like <see cref="Ended"/>, but null if the owner stopped the updates.</summary>
+    /// <summary>Like <see cref="EndReason"/>, but null if the owner stopped the updates.</summary>
     public Exception? Failure => Volatile.Read(ref _failure);
 
     /// <summary>Completes when the updates have ended.</summary>
@@ -54,10 +54,10 @@ internal sealed class RangeFollower<TCopy>(
         while (true)
         {
             Task changed = Volatile.Read(ref _changed).Task;
-            if (Present is var next && next != last)
+            if (Current is var next && next != last)
                 yield return last = next;
-            else if (Ended is { } ended)
-                throw ended;
+            else if (EndReason is { } reason)
+                throw reason;
             else
                 await changed.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
@@ -79,10 +79,10 @@ internal sealed class RangeFollower<TCopy>(
             List<(string, KeyValue?)> pairs = [];
             try
             {
-                RangeOptions then = new() { Revision = revision };
-                await foreach (KeyValue pair in store.EnumerateAsync(range, then, cancellationToken).ConfigureAwait(false))
+                RangeOptions atRevision = new() { Revision = revision };
+                await foreach (KeyValue pair in store.EnumerateAsync(range, atRevision, cancellationToken).ConfigureAwait(false))
                     pairs.Add((pair.KeyText, pair));
-                Show(null, pairs, revision);
+                Publish(null, pairs, revision);
                 return;
             }
             catch (CompactedException)
@@ -94,41 +94,41 @@ internal sealed class RangeFollower<TCopy>(
 
     private async Task RunAsync()
     {
-        for (bool isCutOff = false; ;)
+        for (bool needsReload = false; ;)
         {
             try
             {
-                if (isCutOff)
+                if (needsReload)
                     await ReadAsync(_stopping.Token).ConfigureAwait(false);
-                isCutOff = false;
+                needsReload = false;
                 WatchOptions watch = new() { FromRevision = _revision + 1, ReportsProgress = true };
                 await foreach (WatchBatch batch in store.WatchAsync(range, watch, _stopping.Token).ConfigureAwait(false))
-                    Show(Present, batch.Events.Select(Change), batch.Revision);
+                    Publish(Current, batch.Events.Select(ToChange), batch.Revision);
             }
             catch (CompactedException)
             {
                 // The watch was interrupted for so long that its revision was compacted.
-                isCutOff = true;
+                needsReload = true;
             }
-            catch (RaftKvException failed) when (TransientErrors.Contains(failed.Error) && !_stopping.IsCancellationRequested)
+            catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error) && !_stopping.IsCancellationRequested)
             {
-                await Task.Delay(Pause, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(RetryDelay, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
-            catch (Exception ended)
+            catch (Exception reason)
             {
-                Volatile.Write(ref _failure, _stopping.IsCancellationRequested ? null : ended);
-                Volatile.Write(ref _ended, _failure ?? new ObjectDisposedException(owner));
+                Volatile.Write(ref _failure, _stopping.IsCancellationRequested ? null : reason);
+                Volatile.Write(ref _endReason, _failure ?? new ObjectDisposedException(owner));
                 Signal();
                 return;
             }
         }
     }
 
-    private static (string, KeyValue?) Change(WatchEvent change) => (System.Text.Encoding.UTF8.GetString(change.Key.Span), change.Current);
+    private static (string, KeyValue?) ToChange(WatchEvent change) => (System.Text.Encoding.UTF8.GetString(change.Key.Span), change.Current);
 
-    private void Show(TCopy? before, IEnumerable<(string, KeyValue?)> changes, long revision)
+    private void Publish(TCopy? previous, IEnumerable<(string, KeyValue?)> changes, long revision)
     {
-        Volatile.Write(ref _present, apply(before, changes, revision));
+        Volatile.Write(ref _current, apply(previous, changes, revision));
         _revision = revision;
         Signal();
     }

@@ -20,8 +20,8 @@ public static class ViewExtensions
         RangeFollower<PrefixSnapshot<T>> follower = new(
             store,
             KeyRange.Prefix(prefix),
-            (before, changes, revision) =>
-                PrefixSnapshot<T>.Apply(before, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
+            (previous, changes, revision) =>
+                PrefixSnapshot<T>.Apply(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
             StoreEnvironment.TimeOf(store),
             nameof(PrefixView<>));
         await follower.StartAsync(cancellationToken).InPlace();

@@ -6,35 +6,35 @@ namespace RaftKv.Diagnostics;
 internal static class AvailabilityChecks
 {
     public static IEnumerable<Finding> Run(ClusterFacts facts, ClusterFacts? earlier) =>
-        Quorum(facts).Concat(Absences(facts)).Concat(Faults(facts)).Concat(earlier is null ? [] : Lag(facts, earlier));
+        CheckQuorum(facts).Concat(CheckUnreachable(facts)).Concat(CheckFaults(facts)).Concat(earlier is null ? [] : CheckLag(facts, earlier));
 
     /// <summary>Returns how many of the entries that were committed in <paramref name="earlier"/> a member has not yet applied or received.</summary>
     public static long EntriesBehind(ClusterFacts facts, ClusterFacts earlier, long member)
     {
-        if (facts.FindLeader() is not { } leader || earlier.FindLeader() is not { } before || leader.Health?.Absent.Contains(member) == true)
+        if (facts.FindLeader() is not { } leader || earlier.FindLeader() is not { } earlierLeader || leader.Health?.Absent.Contains(member) == true)
             return 0;
         // Members of older releases do not report facts, so fall back to the leader's match index.
-        long? reached = facts.AnswerOf(member)?.Applied ?? leader.Peers.FirstOrDefault(peer => peer.Id == member)?.Match;
-        return Math.Max(0, before.Committed - (reached ?? before.Committed));
+        long? reachedIndex = facts.FactsOf(member)?.Applied ?? leader.Peers.FirstOrDefault(peer => peer.Id == member)?.Match;
+        return Math.Max(0, earlierLeader.Committed - (reachedIndex ?? earlierLeader.Committed));
     }
 
-    private static IEnumerable<Finding> Quorum(ClusterFacts facts)
+    private static IEnumerable<Finding> CheckQuorum(ClusterFacts facts)
     {
-        if (facts.Answers.Select(static answer => answer.Conflict).OfType<string>().FirstOrDefault() is { } conflict)
+        if (facts.Answers.Select(static report => report.Conflict).OfType<string>().FirstOrDefault() is { } conflict)
         {
             // The report ends with the advice for its kind of conflict: two clusters, or a duplicate member.
             yield return new Finding(
-                Checks.Quorum, IsCritical: true, [], conflict,
+                CheckNames.Quorum, IsCritical: true, [], conflict,
                 "Follow the advice at the end of this finding. Before you empty a directory, back up its data with `raftkv snapshot save`.");
         }
-        MemberFacts[] running = [.. facts.Answers.Where(static answer => answer.Fault is null)];
+        MemberFacts[] running = [.. facts.Answers.Where(static report => report.Fault is null)];
         ListedMember[] voters = [.. facts.Members.Where(static member => member.Votes)];
-        if (running.Length > 0 && running.All(static answer => answer.Leader is null))
+        if (running.Length > 0 && running.All(static report => report.Leader is null))
             yield return NoLeader(facts, running, voters);
         else if (facts.FindLeader() is { } leader && voters.Length < leader.VotersWanted)
         {
             yield return new Finding(
-                Checks.Quorum, IsCritical: false, [], $"The cluster has {Count(voters.Length, "voter")}, but `Voters` is {leader.VotersWanted}.",
+                CheckNames.Quorum, IsCritical: false, [], $"The cluster has {Count(voters.Length, "voter")}, but `Voters` is {leader.VotersWanted}.",
                 "Start more replicas, or lower `Voters`.");
         }
     }
@@ -44,77 +44,77 @@ internal static class AvailabilityChecks
         if (voters.Length == 0)
         {
             return new Finding(
-                Checks.Quorum, IsCritical: true, [], "The member has not joined a cluster yet, so writes fail.",
+                CheckNames.Quorum, IsCritical: true, [], "The member has not joined a cluster yet, so writes fail.",
                 "Start the other replicas, and check `Peers` or `JoinThrough`. The member's log lists the replicas that it is waiting for.");
         }
-        string[] missing = [.. voters.Where(voter => running.All(answer => answer.Id != voter.Id)).Select(static voter => voter.Name)];
-        int answering = voters.Length - missing.Length;
-        if (!QuorumLoss.IsLost(voters.Length, answering))
+        string[] missing = [.. voters.Where(voter => running.All(report => report.Id != voter.Id)).Select(static voter => voter.Name)];
+        int reachable = voters.Length - missing.Length;
+        if (!QuorumLoss.IsLost(voters.Length, reachable))
         {
             return new Finding(
-                Checks.Quorum, IsCritical: true, [], "There is no leader although a quorum of voters is reachable, so writes fail.",
+                CheckNames.Quorum, IsCritical: true, [], "There is no leader although a quorum of voters is reachable, so writes fail.",
                 "Read the members' logs. Elections fail if a disk or the network takes longer than the election timeout: raise `TickInterval` "
                 + "(server: `--election-timeout`).");
         }
-        string newest = facts.NameOf(running.MaxBy(static answer => (answer.LastTerm, answer.LastIndex))!.Id);
+        string newest = facts.NameOf(running.MaxBy(static report => (report.LastTerm, report.LastIndex))!.Id);
         return new Finding(
-            Checks.Quorum, IsCritical: true, missing,
-            $"The quorum is lost, so writes fail: {answering} of {voters.Length} voters are reachable. Missing: {Members(missing)}.",
+            CheckNames.Quorum, IsCritical: true, missing,
+            $"The quorum is lost, so writes fail: {reachable} of {voters.Length} voters are reachable. Missing: {Members(missing)}.",
             $"Start the missing members, or repair the network. Only if they are permanently lost, stop member {newest}, which has the newest log "
             + "of the reachable members, and run `raftkv force-new-cluster` on its directory.");
     }
 
-    private static IEnumerable<Finding> Absences(ClusterFacts facts)
+    private static IEnumerable<Finding> CheckUnreachable(ClusterFacts facts)
     {
         if (facts.FindHealth() is not { } health)
             yield break;
-        bool isAutomatic = facts.Answers.Any(static answer => answer.VotersWanted > 0);
+        bool isAutomatic = facts.Answers.Any(static report => report.VotersWanted > 0);
         foreach (ListedMember member in facts.Members.Where(member => health.Absent.Contains(member.Id)))
         {
-            string where = member.Address is null ? "" : $" at {member.Address}";
+            string location = member.Address is null ? "" : $" at {member.Address}";
             string tolerance = !member.Votes ? "It is not a voter."
                 : health.FailuresTolerated == 0 ? "One more failure stops all writes."
                 : $"The cluster tolerates {Count(health.FailuresTolerated, "more failure")}.";
-            string ifGone = isAutomatic ? "start another replica: the cluster replaces the member automatically"
+            string adviceIfLost = isAutomatic ? "start another replica: the cluster replaces the member automatically"
                 : member.Votes ? "use `raftkv member remove` and `raftkv member add`"
                 : "use `raftkv member remove`";
             yield return new Finding(
-                Checks.Member, IsCritical: false, [member.Name], $"Member {member.Name}{where} is unreachable from the leader. {tolerance}",
-                $"Start it, or repair its network. If it is permanently lost, {ifGone}.");
+                CheckNames.Member, IsCritical: false, [member.Name], $"Member {member.Name}{location} is unreachable from the leader. {tolerance}",
+                $"Start it, or repair its network. If it is permanently lost, {adviceIfLost}.");
         }
     }
 
-    private static IEnumerable<Finding> Faults(ClusterFacts facts)
+    private static IEnumerable<Finding> CheckFaults(ClusterFacts facts)
     {
-        foreach (MemberFacts answer in facts.Answers)
+        foreach (MemberFacts report in facts.Answers)
         {
-            string name = facts.NameOf(answer.Id);
-            if (answer.Fault is { } fault)
+            string name = facts.NameOf(report.Id);
+            if (report.Fault is { } fault)
             {
                 yield return new Finding(
-                    Checks.Member, IsCritical: true, [name], $"Member {name} accepts no requests: {fault}",
+                    CheckNames.Member, IsCritical: true, [name], $"Member {name} accepts no requests: {fault}",
                     "Fix the cause and restart the member. While it is stopped, `raftkv check` can verify its directory.");
             }
-            else if (answer.IsRepairing)
+            else if (report.IsRepairing)
             {
                 yield return new Finding(
-                    Checks.Member, IsCritical: false, [name], $"Member {name} has a damaged log, and is repairing it from the other members.",
+                    CheckNames.Member, IsCritical: false, [name], $"Member {name} has a damaged log, and is repairing it from the other members.",
                     "Keep the other members running, and check its disk.");
             }
         }
     }
 
-    private static IEnumerable<Finding> Lag(ClusterFacts facts, ClusterFacts earlier)
+    private static IEnumerable<Finding> CheckLag(ClusterFacts facts, ClusterFacts earlier)
     {
         foreach (ListedMember member in facts.Members.Where(member => earlier.Members.Any(known => known.Id == member.Id)))
         {
             if (EntriesBehind(facts, earlier, member.Id) is not (> 0 and var behind)
-                || facts.AnswerOf(member.Id) is { IsRebuilding: true } or { IsRepairing: true } or { Fault: not null })
+                || facts.FactsOf(member.Id) is { IsRebuilding: true } or { IsRepairing: true } or { Fault: not null })
                 continue;
             yield return new Finding(
-                Checks.Lag, IsCritical: false, [member.Name],
+                CheckNames.Lag, IsCritical: false, [member.Name],
                 $"Member {member.Name} lacks {Count(behind, "entry", "entries")} that the leader committed more than "
-                + $"{Span(Diagnosis.LagInterval)} ago.",
+                + $"{Duration(Diagnosis.LagInterval)} ago.",
                 "This is normal just after a start. Otherwise check the member's disk, CPU and network. Do not restart another member until "
                 + "`raftkv status` shows that this one has caught up.");
         }

@@ -24,17 +24,17 @@ internal sealed class ClusterFacts
     public string NameOf(long member) =>
         Members.FirstOrDefault(entry => entry.Id == member)?.Name ?? member.ToString(CultureInfo.InvariantCulture);
 
-    public MemberFacts? AnswerOf(long member) => Answers.FirstOrDefault(answer => answer.Id == member);
+    public MemberFacts? FactsOf(long member) => Answers.FirstOrDefault(report => report.Id == member);
 
     /// <summary>Returns the response of the leader with the highest term, or null if no leader responded.</summary>
-    public MemberFacts? FindLeader() => Answers.Where(static answer => answer.Leader == answer.Id).MaxBy(static answer => answer.Term);
+    public MemberFacts? FindLeader() => Answers.Where(static report => report.Leader == report.Id).MaxBy(static report => report.Term);
 
     /// <summary>Returns the leader's health report, from the leader itself or as relayed by a follower. Returns null if there is no leader.</summary>
     public HealthFacts? FindHealth() =>
-        (FindLeader() ?? Answers.Where(static answer => answer.Leader is not null).MaxBy(static answer => answer.Term))?.Health;
+        (FindLeader() ?? Answers.Where(static report => report.Leader is not null).MaxBy(static report => report.Term))?.Health;
 
     /// <summary>Returns the most recent backup status that any member reports, or null if no member has backups configured.</summary>
-    public BackupFacts? FindBackup() => Answers.Select(static answer => answer.Backup).OfType<BackupFacts>()
+    public BackupFacts? FindBackup() => Answers.Select(static report => report.Backup).OfType<BackupFacts>()
         // Prefer a status with a failure, because only some members can detect that the leader's backups do not match their encryption keys.
         .MinBy(static backup => (backup.IsOverdue, backup.Failure is null, backup.AgeSeconds ?? double.MaxValue));
 }

@@ -9,7 +9,7 @@ internal static class Diagnosis
     /// <summary>The findings, critical ones first.</summary>
     /// <param name="facts">The current diagnostic data.</param>
     /// <param name="earlier">A sample that is at least <see cref="LagInterval"/> older. If it is null, the lag check is skipped.</param>
-    public static IReadOnlyList<Finding> Of(ClusterFacts facts, ClusterFacts? earlier) =>
+    public static IReadOnlyList<Finding> Evaluate(ClusterFacts facts, ClusterFacts? earlier) =>
     [
         .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(MaintenanceChecks.Run(facts))
             .Concat(ObjectChecks.Run(facts)).Concat(ZoneChecks.Run(facts)).OrderBy(static finding => !finding.IsCritical),
@@ -18,7 +18,7 @@ internal static class Diagnosis
     /// <summary>Whether the absence of findings proves that the cluster is healthy. If not, the caller needs another sample.</summary>
     /// <remarks>Under load, some member always lags slightly. Only an earlier sample shows whether the lag persists.</remarks>
     public static bool IsConclusive(ClusterFacts facts, ClusterFacts? earlier) =>
-        facts.FindLeader() is not null && facts.Members.All(member => facts.AnswerOf(member.Id) is not null) && !HasReducedTolerance(facts)
+        facts.FindLeader() is not null && facts.Members.All(member => facts.FactsOf(member.Id) is not null) && !HasReducedTolerance(facts)
         && (earlier?.FindLeader() is not null || facts.Members.All(member => AvailabilityChecks.EntriesBehind(facts, facts, member.Id) == 0));
 
     // The leader updates the fault tolerance once per tick, so the value may not yet include a member that has just caught up.

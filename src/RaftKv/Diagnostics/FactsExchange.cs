@@ -14,112 +14,112 @@ namespace RaftKv.Diagnostics;
 internal sealed class FactsExchange(IRaftNode node, Func<long, MemberFacts> describe)
 {
     // The maximum number of requests served at once. Further requests are dropped, and their senders retry.
-    private const int AnswersMax = 8;
+    private const int ConcurrentRequestsMax = 8;
 
-    private static readonly TimeSpan RepeatInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
 
-    private readonly ConcurrentDictionary<long, Round> _rounds = new();
+    private readonly ConcurrentDictionary<long, QueryRound> _rounds = new();
     private readonly Lock _lock = new();
-    private readonly HashSet<(NodeId Asker, long Number)> _answering = [];
+    private readonly HashSet<(NodeId Requester, long Number)> _inFlight = [];
     private bool _isHashing;
 
     /// <summary>Repeats a request until all expected members have responded, or the timeout expires.</summary>
     /// <param name="members">The members to query, which may include this one.</param>
     /// <param name="expected">The subset of members to wait for.</param>
     /// <param name="hashRevision">See <see cref="FactsMessage.HashRevision"/>.</param>
-    /// <param name="patience">The timeout.</param>
+    /// <param name="timeout">The timeout.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    public async Task<List<MemberFacts>> AskAsync(
-        IReadOnlyList<NodeId> members, IReadOnlyList<NodeId> expected, long hashRevision, TimeSpan patience, CancellationToken cancellationToken)
+    public async Task<List<MemberFacts>> QueryAsync(
+        IReadOnlyList<NodeId> members, IReadOnlyList<NodeId> expected, long hashRevision, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        FactsMessage question = new(node.DrawNumber(), hashRevision, null);
-        Round round = _rounds[question.Number] = new Round(expected);
+        FactsMessage request = new(node.DrawNumber(), hashRevision, null);
+        QueryRound round = _rounds[request.RequestId] = new QueryRound(expected);
         // The timeout counts retries instead of elapsed time, so that a pause of this process does not use it up.
-        long repeatsLeft = (long)(patience / RepeatInterval);
+        long retriesLeft = (long)(timeout / RetryInterval);
         try
         {
-            using ITimer repeats = node.Time.CreateTimer(
+            using ITimer retryTimer = node.Time.CreateTimer(
                 _ =>
                 {
-                    if (Interlocked.Decrement(ref repeatsLeft) > 0)
-                        Ask(members, round, question);
+                    if (Interlocked.Decrement(ref retriesLeft) > 0)
+                        SendRequests(members, round, request);
                     else
-                        round.Ended.TrySetResult();
+                        round.Completion.TrySetResult();
                 },
-                null, RepeatInterval, RepeatInterval);
-            Ask(members, round, question);
-            await round.Ended.Task.WaitAsync(cancellationToken).InPlace();
-            return [.. round.Answers.Values.OrderBy(static facts => facts.Id)];
+                null, RetryInterval, RetryInterval);
+            SendRequests(members, round, request);
+            await round.Completion.Task.WaitAsync(cancellationToken).InPlace();
+            return [.. round.Responses.Values.OrderBy(static facts => facts.Id)];
         }
         finally
         {
-            _rounds.TryRemove(question.Number, out _);
+            _rounds.TryRemove(request.RequestId, out _);
         }
     }
 
     /// <summary>Handles a datagram from another member.</summary>
-    public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
+    public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
     {
         if (FactsMessage.Decode(datagram.Span) is not { } message)
             return;
         if (message.Facts is null)
-            BeginAnswer(from, message);
+            BeginResponse(from, message);
         else
-            Take(from, message);
+            HandleResponse(from, message);
     }
 
-    private void Ask(IReadOnlyList<NodeId> members, Round round, FactsMessage question)
+    private void SendRequests(IReadOnlyList<NodeId> members, QueryRound round, FactsMessage request)
     {
-        foreach (NodeId member in members.Where(member => !round.Answers.ContainsKey(member)))
+        foreach (NodeId member in members.Where(member => !round.Responses.ContainsKey(member)))
         {
             if (member == node.Status.NodeId)
-                BeginAnswer(member, question);
+                BeginResponse(member, request);
             else
-                node.SendDatagram(member, question.Encode());
+                node.SendDatagram(member, request.Encode());
         }
     }
 
-    private void Take(NodeId from, FactsMessage answer)
+    private void HandleResponse(NodeId from, FactsMessage response)
     {
-        if (answer.Facts!.Id != from.Value || !_rounds.TryGetValue(answer.Number, out Round? round))
+        if (response.Facts!.Id != from.Value || !_rounds.TryGetValue(response.RequestId, out QueryRound? round))
             return;
-        round.Answers[from] = answer.Facts;
-        if (round.Expected.All(round.Answers.ContainsKey))
-            round.Ended.TrySetResult();
+        round.Responses[from] = response.Facts;
+        if (round.Expected.All(round.Responses.ContainsKey))
+            round.Completion.TrySetResult();
     }
 
     // Collects the facts on a read thread, because connection and timer threads must not block on the disk.
-    private void BeginAnswer(NodeId asker, FactsMessage question)
+    private void BeginResponse(NodeId requester, FactsMessage request)
     {
-        bool hashes = question.HashRevision > 0;
+        bool needsHash = request.HashRevision > 0;
         lock (_lock)
         {
-            if (node.Status.StopReason is not null || _answering.Count == AnswersMax || (hashes && _isHashing)
-                || !_answering.Add((asker, question.Number)))
+            if (node.Status.StopReason is not null || _inFlight.Count == ConcurrentRequestsMax || (needsHash && _isHashing)
+                || !_inFlight.Add((requester, request.RequestId)))
                 return;
-            _isHashing |= hashes;
+            _isHashing |= needsHash;
         }
-        node.ContinueRead(() => Answer(asker, question));
+        node.ContinueRead(() => Respond(requester, request));
     }
 
-    private void Answer(NodeId asker, FactsMessage question)
+    private void Respond(NodeId requester, FactsMessage request)
     {
-        FactsMessage answer = question with { Facts = describe(question.HashRevision) };
+        FactsMessage response = request with { Facts = describe(request.HashRevision) };
         lock (_lock)
         {
-            _answering.Remove((asker, question.Number));
-            _isHashing &= question.HashRevision <= 0;
+            _inFlight.Remove((requester, request.RequestId));
+            _isHashing &= request.HashRevision <= 0;
         }
-        if (asker == node.Status.NodeId)
-            Take(asker, answer);
-        else if (answer.Encode() is { Length: <= IRaftNode.DatagramBytesMax } datagram)
-            node.SendDatagram(asker, datagram);
+        if (requester == node.Status.NodeId)
+            HandleResponse(requester, response);
+        else if (response.Encode() is { Length: <= IRaftNode.DatagramBytesMax } datagram)
+            node.SendDatagram(requester, datagram);
     }
 
-    private sealed record Round(IReadOnlyList<NodeId> Expected)
+    private sealed record QueryRound(IReadOnlyList<NodeId> Expected)
     {
-        public ConcurrentDictionary<NodeId, MemberFacts> Answers { get; } = new();
+        public ConcurrentDictionary<NodeId, MemberFacts> Responses { get; } = new();
 
-        public TaskCompletionSource Ended { get; } = new();
+        public TaskCompletionSource Completion { get; } = new();
     }
 }

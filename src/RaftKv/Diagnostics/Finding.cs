@@ -1,7 +1,7 @@
 namespace RaftKv.Diagnostics;
 
 /// <summary>Something that is wrong with a cluster, and what to do about it.</summary>
-/// <param name="Check">One of <see cref="Checks"/>. Scripts rely on these names.</param>
+/// <param name="Check">One of <see cref="CheckNames"/>. Scripts rely on these names.</param>
 /// <param name="IsCritical">Whether requests are failing or data is at risk now. Otherwise the finding is a warning.</param>
 /// <param name="Members">The names of the affected members. Empty if the finding concerns the whole cluster.</param>
 /// <param name="Text">What was found.</param>
@@ -15,7 +15,7 @@ internal sealed record Finding(string Check, bool IsCritical, IReadOnlyList<stri
 }
 
 /// <summary>The names of the checks.</summary>
-internal static class Checks
+internal static class CheckNames
 {
     public const string Quorum = "quorum";
     public const string Member = "member";

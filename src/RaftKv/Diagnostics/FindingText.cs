@@ -9,7 +9,8 @@ internal static class FindingText
 
     public static string Number(double number) => number.ToString("N0", CultureInfo.InvariantCulture);
 
-    public static string Count(long count, string one, string? many = null) => $"{Number(count)} {(count == 1 ? one : many ?? one + "s")}";
+    public static string Count(long count, string singular, string? plural = null) =>
+        $"{Number(count)} {(count == 1 ? singular : plural ?? singular + "s")}";
 
     public static string Members(IReadOnlyList<string> names) =>
         names.Count == 1 ? $"member {names[0]}" : $"members {string.Join(", ", names.SkipLast(1))} and {names[^1]}";
@@ -22,7 +23,7 @@ internal static class FindingText
         return $"{size.ToString(unit == 0 || size >= 100 ? "F0" : "F1", CultureInfo.InvariantCulture)} {Units[unit]}";
     }
 
-    public static string Span(TimeSpan time) =>
+    public static string Duration(TimeSpan time) =>
         time.TotalDays >= 2 ? Count((long)time.TotalDays, "day")
         : time.TotalHours >= 2 ? Count((long)time.TotalHours, "hour")
         : time.TotalMinutes >= 2 ? Count((long)time.TotalMinutes, "minute")

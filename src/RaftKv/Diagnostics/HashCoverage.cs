@@ -10,8 +10,8 @@ internal static class HashCoverage
     /// <param name="latest">The facts of the report, which may be newer.</param>
     public static IEnumerable<(string Member, string Reason)> NotCompared(ClusterFacts hashed, ClusterFacts latest) =>
         from member in latest.Members
-        where latest.Members.Count > 1 && latest.AnswerOf(member.Id) is not null
-        let reason = Reason(hashed, hashed.AnswerOf(member.Id))
+        where latest.Members.Count > 1 && latest.FactsOf(member.Id) is not null
+        let reason = Reason(hashed, hashed.FactsOf(member.Id))
         where reason is not null
         select (member.Name, reason);
 

@@ -14,11 +14,11 @@ namespace RaftKv.Diagnostics;
 /// <param name="reader">Reads the store.</param>
 /// <param name="options">The store's options.</param>
 /// <param name="snapshot">Returns the member's status.</param>
-/// <param name="complete">Adds the facts of higher-level components. It must not read files.</param>
+/// <param name="addFacts">Adds the facts of higher-level components. It must not read files.</param>
 /// <param name="backups">Returns the backup status.</param>
 internal sealed class MemberInspector(
     IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Func<KeyValueStoreStatus> snapshot,
-    Action<MemberFacts> complete, Func<BackupStatus?> backups)
+    Action<MemberFacts> addFacts, Func<BackupStatus?> backups)
 {
     /// <summary>The maximum length of each list, so that the facts fit in a datagram.</summary>
     public const int ItemsMax = 256;
@@ -29,7 +29,7 @@ internal sealed class MemberInspector(
     public ConcurrentDictionary<string, Func<X509Certificate2Collection>> Certificates { get; } = new();
 
     /// <summary>Returns the facts that are available without reading any file.</summary>
-    public MemberFacts Glance()
+    public MemberFacts InspectInMemory()
     {
         KeyValueStoreStatus store = snapshot();
         RaftNodeStatus status = store.NodeStatus!;
@@ -68,7 +68,7 @@ internal sealed class MemberInspector(
             ],
             Alarms = [.. machine.Alarms.Select(static alarm => new AlarmFacts(alarm.Kind.ToString(), alarm.EndsByItself)).Distinct()],
         };
-        complete(facts);
+        addFacts(facts);
         return facts;
     }
 
@@ -76,7 +76,7 @@ internal sealed class MemberInspector(
     /// <param name="hashRevision">The revision up to which the history is hashed; 0 for no hash.</param>
     public MemberFacts Inspect(long hashRevision)
     {
-        MemberFacts facts = Glance();
+        MemberFacts facts = InspectInMemory();
         (facts.DirectoryBytes, facts.FreeBytes) = _usage.Measure();
         AddCertificates(facts);
         if (backups() is { } backup)
@@ -110,9 +110,12 @@ internal sealed class MemberInspector(
         try
         {
             if (options.Certificates is { } source)
-                found.AddRange(ChainOf(source.Current()).Concat(ChainOf(source.CurrentForDialing())).Select(one => Describe("members", one)));
+            {
+                found.AddRange(
+                    ChainOf(source.Current()).Concat(ChainOf(source.CurrentForDialing())).Select(certificate => Describe("members", certificate)));
+            }
             foreach ((string purpose, Func<X509Certificate2Collection> current) in Certificates)
-                found.AddRange(current().Select(one => Describe(purpose, one)));
+                found.AddRange(current().Select(certificate => Describe(purpose, certificate)));
         }
         catch (Exception e)
         {
@@ -124,8 +127,9 @@ internal sealed class MemberInspector(
     // Includes only the root of this member's own chain, because an old root may stay trusted for a while after a renewal.
     private static IEnumerable<X509Certificate2> ChainOf(TransportCertificates certificates)
     {
-        X509Certificate2[] own = [certificates.Certificate, .. certificates.Intermediates];
-        return own.Concat(certificates.TrustedRoots.Where(root => root.Subject == own[^1].Issuer).OrderBy(static root => root.NotAfter).TakeLast(1));
+        X509Certificate2[] chain = [certificates.Certificate, .. certificates.Intermediates];
+        return chain.Concat(
+            certificates.TrustedRoots.Where(root => root.Subject == chain[^1].Issuer).OrderBy(static root => root.NotAfter).TakeLast(1));
     }
 
     private static CertificateFacts Describe(string purpose, X509Certificate2 certificate) =>

@@ -9,27 +9,27 @@ internal static class ObjectChecks
         from replica in Replicas(facts)
         where (replica.Facts.Fault ?? replica.Facts.Warning) is not null
         group replica.Member by (replica.Facts.Name, IsFault: replica.Facts.Fault is not null, Text: replica.Facts.Fault ?? replica.Facts.Warning)
-        into same
-        let members = same.Distinct().ToArray()
+        into replicas
+        let members = replicas.Distinct().ToArray()
         select new Finding(
-            Checks.Object, same.Key.IsFault, members,
-            $"The object '{same.Key.Name}' has a {(same.Key.IsFault ? "fault" : "warning")} on {Members(members)}: {same.Key.Text}",
+            CheckNames.Object, replicas.Key.IsFault, members,
+            $"The object '{replicas.Key.Name}' has a {(replicas.Key.IsFault ? "fault" : "warning")} on {Members(members)}: {replicas.Key.Text}",
             "Fix the application as the message says, and deploy it. `raftkv objects list` shows every replica.");
 
     /// <summary>One line for each object.</summary>
     public static IEnumerable<string> Summarize(ClusterFacts facts) =>
         from replica in Replicas(facts)
-        group replica.Facts by replica.Facts.Name into same
-        let newest = same.MaxBy(static one => (one.SnapshotRevision, one.Version))!
-        select $"Object {same.Key}: {Count(same.Count(), "replica")}, version {newest.Version}, " + (newest.SnapshotRevision == 0
+        group replica.Facts by replica.Facts.Name into replicas
+        let newest = replicas.MaxBy(static entry => (entry.SnapshotRevision, entry.Version))!
+        select $"Object {replicas.Key}: {Count(replicas.Count(), "replica")}, version {newest.Version}, " + (newest.SnapshotRevision == 0
             ? "no snapshot yet."
             : $"snapshot of {Size(newest.SnapshotBytes)} at revision {newest.SnapshotRevision}.");
 
     /// <summary>All replicas that the members have listed, by the object's name.</summary>
     public static IEnumerable<(string Member, ObjectFacts Facts)> Replicas(ClusterFacts facts) => facts.Answers
-        .SelectMany(answer => answer.Objects.Select(replica => (facts.NameOf(answer.Id), Facts: replica)))
+        .SelectMany(report => report.Objects.Select(replica => (facts.NameOf(report.Id), Facts: replica)))
         .OrderBy(static replica => replica.Facts.Name, StringComparer.Ordinal);
 
     /// <summary>Returns the number of replicas that did not fit in the members' responses. Healthy replicas are omitted first.</summary>
-    public static int Unlisted(ClusterFacts facts) => facts.Answers.Sum(static answer => answer.ObjectCount - answer.Objects.Count);
+    public static int CountUnlisted(ClusterFacts facts) => facts.Answers.Sum(static report => report.ObjectCount - report.Objects.Count);
 }

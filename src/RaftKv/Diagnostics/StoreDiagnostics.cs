@@ -9,8 +9,8 @@ namespace RaftKv.Diagnostics;
 /// <summary>Collects the diagnostic data that <c>raftkv doctor</c> and the console evaluate.</summary>
 public sealed class StoreDiagnostics
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan HashPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan HashTimeout = TimeSpan.FromSeconds(30);
 
     private readonly IRaftNode _node;
     private readonly MemberInspector _inspector;
@@ -44,27 +44,27 @@ public sealed class StoreDiagnostics
     {
         RaftNodeStatus status = _node.Status;
         ListedMember[] members = [.. _node.Members.List().Select(member => ListedMember.Of(MemberEntry.Of(member), NameOf(member.NodeId)))];
-        List<MemberFacts> answers = [];
+        List<MemberFacts> reports = [];
         if (status.StopReason is null)
         {
-            NodeId[] asked =
+            NodeId[] targets =
             [
                 .. members.OrderBy(static member => !member.Votes).Select(static member => new NodeId(member.Id)).Prepend(status.NodeId).Distinct()
                     .Take(MemberInspector.ItemsMax),
             ];
-            NodeId[] expected = [.. asked.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
-            answers = await Exchange.AskAsync(asked, expected, 0, Patience, cancellationToken).InPlace();
+            NodeId[] expected = [.. targets.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
+            reports = await Exchange.QueryAsync(targets, expected, 0, QueryTimeout, cancellationToken).InPlace();
             if (withHashes)
-                await AddHashesAsync(answers, cancellationToken).InPlace();
+                await AddHashesAsync(reports, cancellationToken).InPlace();
         }
-        if (answers.All(answer => answer.Id != status.NodeId.Value))
-            answers.Add(_inspector.Glance());
+        if (reports.All(report => report.Id != status.NodeId.Value))
+            reports.Add(_inspector.InspectInMemory());
         ClusterFacts facts = new()
         {
             Cluster = ClusterId,
             Reporter = status.NodeId.Value,
             Members = members,
-            Answers = answers,
+            Answers = reports,
         };
         return JsonSerializer.Serialize(facts, FactsJson.Default.ClusterFacts);
     }
@@ -83,17 +83,17 @@ public sealed class StoreDiagnostics
     internal string LabelOf(NodeId member) => ServerNameOf(member) is { Length: > 0 } name ? $"{name} ({NameOf(member)})" : NameOf(member);
 
     // Hashes at the newest revision that all members have. Skips members that lag behind another member's compacted revision.
-    private async Task AddHashesAsync(List<MemberFacts> answers, CancellationToken cancellationToken)
+    private async Task AddHashesAsync(List<MemberFacts> reports, CancellationToken cancellationToken)
     {
-        long compacted = answers.Select(static answer => answer.CompactedRevision).DefaultIfEmpty().Max();
-        MemberFacts[] able = [.. answers.Where(answer => answer.Revision >= Math.Max(1, compacted) && !answer.IsRebuilding)];
-        if (able.Length == 0)
+        long compacted = reports.Select(static report => report.CompactedRevision).DefaultIfEmpty().Max();
+        MemberFacts[] eligible = [.. reports.Where(report => report.Revision >= Math.Max(1, compacted) && !report.IsRebuilding)];
+        if (eligible.Length == 0)
             return;
-        NodeId[] asked = [.. able.Select(static answer => new NodeId(answer.Id))];
-        long revision = able.Min(static answer => answer.Revision);
-        foreach (MemberFacts hashed in await Exchange.AskAsync(asked, asked, revision, HashPatience, cancellationToken).InPlace())
+        NodeId[] targets = [.. eligible.Select(static report => new NodeId(report.Id))];
+        long revision = eligible.Min(static report => report.Revision);
+        foreach (MemberFacts hashed in await Exchange.QueryAsync(targets, targets, revision, HashTimeout, cancellationToken).InPlace())
         {
-            if (answers.Find(answer => answer.Id == hashed.Id) is { } first)
+            if (reports.Find(report => report.Id == hashed.Id) is { } first)
                 (first.Hash, first.Damage) = (hashed.Hash, hashed.Damage);
         }
     }

@@ -10,19 +10,19 @@ internal static class ZoneChecks
     {
         ILookup<string, ListedMember> voters = VotersByZone(facts);
         // Advise nothing unless all voters responded. A missing voter's zone is unknown, so a change might make the placement worse.
-        if (ZoneWithQuorum(facts, voters) is not { } crowded || facts.Members.Any(member => member.Votes && facts.AnswerOf(member.Id) is null))
+        if (ZoneWithQuorum(facts, voters) is not { } quorumZone || facts.Members.Any(member => member.Votes && facts.FactsOf(member.Id) is null))
             yield break;
         ListedMember? learner = facts.Members.Where(member => !member.Votes && ZoneOf(facts, member) is not null)
             .MinBy(member => voters[ZoneOf(facts, member)!].Count());
         // If the zones differ by only one voter, the change would just move the imbalance to the other zone.
-        if (learner is null || crowded.Count() - voters[ZoneOf(facts, learner)!].Count() < 2)
+        if (learner is null || quorumZone.Count() - voters[ZoneOf(facts, learner)!].Count() < 2)
             yield break;
-        string[] names = [.. crowded.Select(static member => member.Name)];
+        string[] names = [.. quorumZone.Select(static member => member.Name)];
         yield return new Finding(
-            Checks.Zone, IsCritical: false, names,
-            $"Zone {crowded.Key} holds a quorum ({Members(names)}), so its failure stops all writes. Member {learner.Name} in zone "
+            CheckNames.Zone, IsCritical: false, names,
+            $"Zone {quorumZone.Key} holds a quorum ({Members(names)}), so its failure stops all writes. Member {learner.Name} in zone "
             + $"{ZoneOf(facts, learner)} does not vote.",
-            facts.Answers.Any(static answer => answer.VotersWanted > 0)
+            facts.Answers.Any(static report => report.VotersWanted > 0)
                 ? $"The cluster moves a vote automatically once member {learner.Name} has been healthy for some minutes. If not, check its disk and "
                     + "network."
                 : $"Run `raftkv member promote {learner.Name}`, and then `raftkv member demote {names[^1]}`.");
@@ -37,13 +37,13 @@ internal static class ZoneChecks
         IEnumerable<string> zones =
             voters.OrderBy(static zone => zone.Key, StringComparer.Ordinal).Select(static zone => $"{zone.Count()} in {zone.Key}");
         IEnumerable<string> others = facts.Members.Where(member => member.Votes && ZoneOf(facts, member) is null)
-            .CountBy(member => facts.AnswerOf(member.Id) is null ? "not examined" : "without a zone")
+            .CountBy(member => facts.FactsOf(member.Id) is null ? "not examined" : "without a zone")
             .Select(static group => $"{group.Value} {group.Key}");
         yield return $"Voters by zone: {string.Join(", ", zones.Concat(others))}."
-            + (ZoneWithQuorum(facts, voters) is { } crowded ? $" The cluster does not tolerate the failure of zone {crowded.Key}." : "");
+            + (ZoneWithQuorum(facts, voters) is { } quorumZone ? $" The cluster does not tolerate the failure of zone {quorumZone.Key}." : "");
     }
 
-    private static string? ZoneOf(ClusterFacts facts, ListedMember member) => facts.AnswerOf(member.Id)?.Zone;
+    private static string? ZoneOf(ClusterFacts facts, ListedMember member) => facts.FactsOf(member.Id)?.Zone;
 
     private static ILookup<string, ListedMember> VotersByZone(ClusterFacts facts) =>
         facts.Members.Where(member => member.Votes && ZoneOf(facts, member) is not null).ToLookup(member => ZoneOf(facts, member)!);

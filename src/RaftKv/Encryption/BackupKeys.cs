@@ -7,17 +7,17 @@ internal sealed class BackupKeys
 {
     private const int LengthMin = 32;
 
-    private readonly BackupKey[] _all;
+    private readonly BackupKey[] _keys;
 
     /// <param name="current">The key for new files, or null to write plain files.</param>
     /// <param name="previous">A key that is used only for reading, or null.</param>
     public BackupKeys(string? current, string? previous)
     {
-        _all = [.. new[] { current, previous }.OfType<string>().Select(static text => new BackupKey(text))];
-        Current = current is null ? null : _all[0];
+        _keys = [.. new[] { current, previous }.OfType<string>().Select(static text => new BackupKey(text))];
+        Current = current is null ? null : _keys[0];
     }
 
-    private BackupKeys(BackupKey? current, BackupKey[] all) => (Current, _all) = (current, all);
+    private BackupKeys(BackupKey? current, BackupKey[] keys) => (Current, _keys) = (current, keys);
 
     public static BackupKeys None { get; } = new(current: null, previous: null);
 
@@ -26,10 +26,10 @@ internal sealed class BackupKeys
     /// <summary>The ID of <see cref="Current"/>, or 0 if new files are not encrypted.</summary>
     public long CurrentId => Current?.Id ?? 0;
 
-    public bool IsEmpty => _all.Length == 0;
+    public bool IsEmpty => _keys.Length == 0;
 
     /// <summary>Validates a configured key. The message never includes the key.</summary>
-    public static string? Mistake(string setting, string? key) => key switch
+    public static string? Validate(string setting, string? key) => key switch
     {
         null => null,
         _ when SecretText.IsPath(key) => $"{setting} looks like the path of a file, but must be the key itself. An application reads the file with "
@@ -40,15 +40,15 @@ internal sealed class BackupKeys
         _ => null,
     };
 
-    public BackupKey? Find(long id) => Array.Find(_all, key => key.Id == id);
+    public BackupKey? Find(long id) => Array.Find(_keys, key => key.Id == id);
 
     /// <summary>Whether these keys can read a file with the given key ID.</summary>
     public bool CanRead(long id) => id == 0 || Find(id) is not null;
 
-    public BackupKeys Union(BackupKeys others) => new(Current ?? others.Current, [.. _all.Concat(others._all).DistinctBy(static key => key.Id)]);
+    public BackupKeys Union(BackupKeys others) => new(Current ?? others.Current, [.. _keys.Concat(others._keys).DistinctBy(static key => key.Id)]);
 
     /// <summary>Describes a key that is not among these, in a phrase that follows "is encrypted with".</summary>
     public string DescribeMissing(long id) => $"key {BackupKey.Describe(id)}, but " + (IsEmpty
         ? "no backup encryption key is set"
-        : $"the backup encryption key is {string.Join(" or ", _all.Select(static key => BackupKey.Describe(key.Id)))}");
+        : $"the backup encryption key is {string.Join(" or ", _keys.Select(static key => BackupKey.Describe(key.Id)))}");
 }

@@ -13,9 +13,9 @@ internal sealed class DecryptingStream : SequentialStream
     private readonly Stream _file;
     private readonly AesGcm? _cipher;
     private readonly byte[] _buffer = new byte[HeaderBytes];
-    private ReadOnlyMemory<byte> _rest;
+    private ReadOnlyMemory<byte> _unread;
     private long _offset;
-    private long _number;
+    private long _partNumber;
     private bool _hasEnded;
 
     /// <param name="file">The file, at its beginning.</param>
@@ -27,20 +27,20 @@ internal sealed class DecryptingStream : SequentialStream
     public DecryptingStream(Stream file, string name, BackupKeys keys, string? subject = null)
     {
         _file = file;
-        int read = file.ReadAtLeast(_buffer.AsSpan(0, KeyIdAt), KeyIdAt, throwOnEndOfStream: false);
-        if (!_buffer.AsSpan(0, read).SequenceEqual(Start))
+        int read = file.ReadAtLeast(_buffer.AsSpan(0, KeyIdOffset), KeyIdOffset, throwOnEndOfStream: false);
+        if (!_buffer.AsSpan(0, read).SequenceEqual(Magic))
         {
-            _rest = _buffer.AsMemory(0, read);
+            _unread = _buffer.AsMemory(0, read);
             return;
         }
         _offset = read;
-        Fill(_buffer.AsSpan(KeyIdAt));
+        Fill(_buffer.AsSpan(KeyIdOffset));
         // Without the checksum, a damaged key ID would be reported as a wrong key.
-        if (Crc32C.Compute(_buffer.AsSpan(..ChecksumAt)) != BinaryPrimitives.ReadUInt32LittleEndian(_buffer.AsSpan(ChecksumAt)))
+        if (Crc32C.Compute(_buffer.AsSpan(..ChecksumOffset)) != BinaryPrimitives.ReadUInt32LittleEndian(_buffer.AsSpan(ChecksumOffset)))
             throw new InvalidDataException("its encryption header is damaged");
-        KeyId = BinaryPrimitives.ReadInt64LittleEndian(_buffer.AsSpan(KeyIdAt));
+        KeyId = BinaryPrimitives.ReadInt64LittleEndian(_buffer.AsSpan(KeyIdOffset));
         BackupKey key = keys.Find(KeyId) ?? throw MissingKey(subject ?? name, keys);
-        _cipher = key.CipherOf(name, _buffer.AsSpan(SaltAt..ChecksumAt));
+        _cipher = key.CipherOf(name, _buffer.AsSpan(SaltOffset..ChecksumOffset));
         _buffer = new byte[PartBytes + TagBytes];
     }
 
@@ -49,13 +49,13 @@ internal sealed class DecryptingStream : SequentialStream
 
     public override int Read(Span<byte> buffer)
     {
-        if (_rest.IsEmpty && _cipher is null)
+        if (_unread.IsEmpty && _cipher is null)
             return _file.Read(buffer);
-        if (_rest.IsEmpty && !_hasEnded)
+        if (_unread.IsEmpty && !_hasEnded)
             DecryptPart(_cipher!);
-        int count = Math.Min(buffer.Length, _rest.Length);
-        _rest.Span[..count].CopyTo(buffer);
-        _rest = _rest[count..];
+        int count = Math.Min(buffer.Length, _unread.Length);
+        _unread.Span[..count].CopyTo(buffer);
+        _unread = _unread[count..];
         return count;
     }
 
@@ -82,30 +82,31 @@ internal sealed class DecryptingStream : SequentialStream
     private void DecryptPart(AesGcm cipher)
     {
         long start = _offset;
-        Span<byte> small = stackalloc byte[NonceBytes];
-        Fill(small[..LengthBytes]);
-        int length = BinaryPrimitives.ReadInt32LittleEndian(small);
+        Span<byte> scratch = stackalloc byte[NonceBytes];
+        Fill(scratch[..LengthBytes]);
+        int length = BinaryPrimitives.ReadInt32LittleEndian(scratch);
         if (length is < 0 or > PartBytes)
             throw new InvalidDataException($"it is damaged at byte {start}");
         Fill(_buffer.AsSpan(0, length + TagBytes));
         bool isLast = length < PartBytes;
         try
         {
-            cipher.Decrypt(Nonce(small, _number++, isLast), _buffer.AsSpan(0, length), _buffer.AsSpan(length, TagBytes), _buffer.AsSpan(0, length));
+            cipher.Decrypt(
+                Nonce(scratch, _partNumber++, isLast), _buffer.AsSpan(0, length), _buffer.AsSpan(length, TagBytes), _buffer.AsSpan(0, length));
         }
         catch (AuthenticationTagMismatchException mismatch)
         {
             throw new InvalidDataException(
-                $"its encrypted part at byte {start} is damaged, out of order or from another file{(_number == 1 ? ", or it was renamed" : "")}",
+                $"its encrypted part at byte {start} is damaged, out of order or from another file{(_partNumber == 1 ? ", or it was renamed" : "")}",
                 mismatch);
         }
         if (isLast)
         {
-            Fill(small[..End.Length]);
-            if (!small.StartsWith(End) || _file.Read(small) > 0)
-                throw new InvalidDataException($"it is damaged at byte {_offset - End.Length}, where it should end");
+            Fill(scratch[..EndMarker.Length]);
+            if (!scratch.StartsWith(EndMarker) || _file.Read(scratch) > 0)
+                throw new InvalidDataException($"it is damaged at byte {_offset - EndMarker.Length}, where it should end");
         }
-        (_rest, _hasEnded) = (_buffer.AsMemory(0, length), isLast);
+        (_unread, _hasEnded) = (_buffer.AsMemory(0, length), isLast);
     }
 
     private void Fill(Span<byte> bytes)

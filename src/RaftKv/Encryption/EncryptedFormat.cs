@@ -8,9 +8,9 @@ internal static class EncryptedFormat
     /// <summary>The name that single files are encrypted under, because their users choose and change their real names.</summary>
     public const string SingleFileName = "";
 
-    public const int KeyIdAt = 8;
-    public const int SaltAt = 16;
-    public const int ChecksumAt = 48;
+    public const int KeyIdOffset = 8;
+    public const int SaltOffset = 16;
+    public const int ChecksumOffset = 48;
     public const int HeaderBytes = 52;
 
     /// <summary>The content size of every part but the last, which is shorter and may be empty.</summary>
@@ -21,10 +21,10 @@ internal static class EncryptedFormat
     public const int NonceBytes = 12;
 
     /// <summary>The magic number of plain backups with version 256, so that earlier releases report an unknown format.</summary>
-    public static ReadOnlySpan<byte> Start => "RKBK\0\u0001\0\0"u8;
+    public static ReadOnlySpan<byte> Magic => "RKBK\0\u0001\0\0"u8;
 
     /// <summary>Looks like the last frame of a plain file, so that the check for truncated files needs no key, also in earlier releases.</summary>
-    public static ReadOnlySpan<byte> End => "\0\0\0\0RKBK"u8;
+    public static ReadOnlySpan<byte> EndMarker => "\0\0\0\0RKBK"u8;
 
     /// <summary>The nonce authenticates a part's position, and whether it is the last. No two files share a key, so nonces never repeat.</summary>
     public static Span<byte> Nonce(Span<byte> nonce, long part, bool isLast)
@@ -36,5 +36,5 @@ internal static class EncryptedFormat
 
     /// <summary>Returns the size of the file for a given content size.</summary>
     public static long FileBytes(long contentBytes) =>
-        HeaderBytes + contentBytes + (((contentBytes / PartBytes) + 1) * (LengthBytes + TagBytes)) + End.Length;
+        HeaderBytes + contentBytes + (((contentBytes / PartBytes) + 1) * (LengthBytes + TagBytes)) + EndMarker.Length;
 }

@@ -9,17 +9,17 @@ internal sealed class FileEncryptor : IDisposable
 {
     private readonly AesGcm _cipher;
     private readonly byte[] _part = new byte[LengthBytes + PartBytes + TagBytes];
-    private int _filled;
-    private long _number;
+    private int _bufferedBytes;
+    private long _partNumber;
 
     public FileEncryptor(BackupKey key, string name)
     {
         byte[] header = new byte[HeaderBytes];
-        Start.CopyTo(header);
-        BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(KeyIdAt), key.Id);
-        RandomNumberGenerator.Fill(header.AsSpan(SaltAt..ChecksumAt));
-        BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(ChecksumAt), Crc32C.Compute(header.AsSpan(..ChecksumAt)));
-        (Header, _cipher) = (header, key.CipherOf(name, header.AsSpan(SaltAt..ChecksumAt)));
+        Magic.CopyTo(header);
+        BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(KeyIdOffset), key.Id);
+        RandomNumberGenerator.Fill(header.AsSpan(SaltOffset..ChecksumOffset));
+        BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(ChecksumOffset), Crc32C.Compute(header.AsSpan(..ChecksumOffset)));
+        (Header, _cipher) = (header, key.CipherOf(name, header.AsSpan(SaltOffset..ChecksumOffset)));
     }
 
     /// <summary>The first bytes of the file.</summary>
@@ -43,11 +43,11 @@ internal sealed class FileEncryptor : IDisposable
     {
         while (!content.IsEmpty)
         {
-            int count = Math.Min(content.Length, PartBytes - _filled);
-            content[..count].CopyTo(_part.AsMemory(LengthBytes + _filled));
+            int count = Math.Min(content.Length, PartBytes - _bufferedBytes);
+            content[..count].CopyTo(_part.AsMemory(LengthBytes + _bufferedBytes));
             content = content[count..];
-            _filled += count;
-            if (_filled == PartBytes)
+            _bufferedBytes += count;
+            if (_bufferedBytes == PartBytes)
                 yield return EncryptPart();
         }
     }
@@ -56,17 +56,17 @@ internal sealed class FileEncryptor : IDisposable
     public IEnumerable<ReadOnlyMemory<byte>> Finish()
     {
         yield return EncryptPart();
-        yield return End.ToArray();
+        yield return EndMarker.ToArray();
     }
 
     public void Dispose() => _cipher.Dispose();
 
     private ReadOnlyMemory<byte> EncryptPart()
     {
-        (int length, _filled) = (_filled, 0);
+        (int length, _bufferedBytes) = (_bufferedBytes, 0);
         Span<byte> content = _part.AsSpan(LengthBytes, length);
         BinaryPrimitives.WriteInt32LittleEndian(_part, length);
-        Span<byte> nonce = Nonce(stackalloc byte[NonceBytes], _number++, isLast: length < PartBytes);
+        Span<byte> nonce = Nonce(stackalloc byte[NonceBytes], _partNumber++, isLast: length < PartBytes);
         _cipher.Encrypt(nonce, content, content, _part.AsSpan(LengthBytes + length, TagBytes));
         return _part.AsMemory(0, LengthBytes + length + TagBytes);
     }

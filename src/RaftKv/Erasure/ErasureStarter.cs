@@ -19,40 +19,40 @@ namespace RaftKv.Erasure;
 /// continues if this one fails.
 /// </summary>
 internal sealed class ErasureStarter(
-    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, ErasureWaiter waiter, BackupKeeper? backups,
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, ErasureWaiter waiter, BackupScheduler? backups,
     ILogger logger)
 {
     /// <summary>How long an erasure waits for the snapshots of objects.</summary>
-    public static readonly TimeSpan ObjectPatience = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan ObjectSnapshotTimeout = TimeSpan.FromSeconds(30);
 
     // Holds the revision of the last forced request.
     private const string ForcedRecord = "raftkv/forced-erasure";
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan BackupRetryPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan BackupRetryDelay = TimeSpan.FromSeconds(5);
 
     // The member's clock may be a fake that an application's test never advances.
     private readonly TimeProvider _time = Scheduler.Of(node.Time);
     private readonly Lock _lock = new();
     private bool _isRunning;
     private volatile bool _isStopped;
-    private long _ownRequest;
+    private long _localRequestRevision;
 
     /// <summary>How long an erasure can take to start while the backups work.</summary>
-    public TimeSpan Patience => ObjectPatience + (backups?.Timeout ?? TimeSpan.Zero);
+    public TimeSpan StartTimeout => ObjectSnapshotTimeout + (backups?.Timeout ?? TimeSpan.Zero);
 
-    private bool IsPending => !_isStopped && node.Status.StopReason is null && machine.Erasure.Pending > 0;
+    private bool IsPending => !_isStopped && node.Status.StopReason is null && machine.Erasure.PendingRevision > 0;
 
     // Before format 8, the leader may run a release that leaves this work to the caller's member.
     private bool IsResponsible => IsPending && (node.Status.LeadingTerm is not null
-        || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth && Volatile.Read(ref _ownRequest) > machine.Erasure.Revision));
+        || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth && Volatile.Read(ref _localRequestRevision) > machine.Erasure.Revision));
 
     /// <summary>Requests an erasure, and returns the request's revision.</summary>
     public async Task<long> RequestAsync(bool isForced, CancellationToken cancellationToken)
     {
         long revision = (await proposer.RunAsync(new EraseCommand(ErasureStep.Request), cancellationToken).InPlace()).Revision;
         lock (_lock)
-            _ownRequest = Math.Max(_ownRequest, revision);
+            _localRequestRevision = Math.Max(_localRequestRevision, revision);
         // This member may have become responsible only now, after the request was applied.
         machine.ErasureProgress.Notify();
         if (isForced)
@@ -96,7 +96,7 @@ internal sealed class ErasureStarter(
     private async Task RunAsync()
     {
         BackgroundTrace.Suppress();
-        while (Continues())
+        while (ShouldContinue())
         {
             try
             {
@@ -109,12 +109,12 @@ internal sealed class ErasureStarter(
                 // Requests already report a missing leader, or a member that is being repaired.
                 if (failure is not RaftKvException && !_isStopped)
                     ErasureLog.Failed(logger, node.Status.NodeId, failure.Message, failure);
-                await Task.Delay(failure is RaftKvException ? RetryPause : BackupRetryPause, _time).InPlace();
+                await Task.Delay(failure is RaftKvException ? RetryPause : BackupRetryDelay, _time).InPlace();
             }
         }
     }
 
-    private bool Continues()
+    private bool ShouldContinue()
     {
         lock (_lock)
             return _isRunning = IsPending;
@@ -124,16 +124,17 @@ internal sealed class ErasureStarter(
     {
         // A new leader may not have applied its predecessor's last step yet.
         await node.ReadBarrierAsync().InPlace();
-        long call = 0;
+        long calledAt = 0;
         List<string> objects = [];
         await waiter.WaitAsync(
-            () => !IsResponsible || (objects = OldCommands.FindObjects(reader, call = machine.ErasureCalledAt)).Count == 0, ObjectPatience).InPlace();
+            () => !IsResponsible || (objects = OldCommands.FindObjects(reader, calledAt = machine.ErasureCalledAt)).Count == 0,
+            ObjectSnapshotTimeout).InPlace();
         // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
         if (IsResponsible && OldCommands.HasObjects(reader))
             await ProposeAsync(new EraseCommand(ErasureStep.Request, member: node.Status.NodeId.Value)).InPlace();
-        long revision = machine.Erasure.Requested;
+        long revision = machine.Erasure.RequestedRevision;
         // The erasure would also count for a call that has arrived meanwhile, so the objects must be checked for that call first.
-        if (machine.ErasureCalledAt != call || !await WaitForBackupAsync(revision).InPlace())
+        if (machine.ErasureCalledAt != calledAt || !await WaitForBackupAsync(revision).InPlace())
             return;
         await ProposeAsync(new EraseCommand(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureText.Join(objects)))).InPlace();
     }
@@ -143,14 +144,14 @@ internal sealed class ErasureStarter(
     {
         bool isReady = false;
         bool CanStopWaiting() => !IsResponsible || (isReady = !reader.Read(view => AwaitsBackup(view, revision)));
-        for (bool hasWarned = false; !await waiter.WaitAsync(CanStopWaiting, BackupRetryPause).InPlace(); hasWarned = true)
+        for (bool hasWarned = false; !await waiter.WaitAsync(CanStopWaiting, BackupRetryDelay).InPlace(); hasWarned = true)
         {
             if (!hasWarned)
                 ErasureLog.AwaitsBackup(logger, node.Status.NodeId, revision);
-            backups!.Hurry();
+            backups!.RequestRound();
         }
         return isReady;
     }
 
-    private async Task ProposeAsync(EraseCommand command) => StoreProposer.Accept(await proposer.TellAsync(command).InPlace());
+    private async Task ProposeAsync(EraseCommand command) => StoreProposer.EnsureApplied(await proposer.ProposeOnceAsync(command).InPlace());
 }

@@ -10,10 +10,10 @@ internal static class ErasureText
     /// <summary>Joins lines, and cuts the result at the size limit.</summary>
     public static string Join(params IEnumerable<string> lines)
     {
-        const string Cut = "...";
+        const string Ellipsis = "...";
         string text = string.Join('\n', lines);
-        Utf8.FromUtf16(text, stackalloc byte[BytesMax - Cut.Length], out int fitting, out _);
-        return fitting == text.Length ? text : text[..fitting] + Cut;
+        Utf8.FromUtf16(text, stackalloc byte[BytesMax - Ellipsis.Length], out int charsThatFit, out _);
+        return charsThatFit == text.Length ? text : text[..charsThatFit] + Ellipsis;
     }
 
     public static string[] Split(string text) => text.Split('\n', StringSplitOptions.RemoveEmptyEntries);

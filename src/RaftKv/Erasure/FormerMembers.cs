@@ -13,7 +13,7 @@ internal sealed class FormerMembers(IRaftNode node, StoreRecords records)
     public const int CountMax = 1000;
 
     // This many deletions fit the smallest request limit.
-    private const int DeletionsAtOnce = 8;
+    private const int DeletionBatchSize = 8;
 
     private long _trimmedAt = -1;
 
@@ -33,13 +33,13 @@ internal sealed class FormerMembers(IRaftNode node, StoreRecords records)
         BackgroundTrace.Suppress();
         try
         {
-            RecordChange earlier = FormerMemberRecords.Add(NodeId.None, address: null);
+            RecordChange summaryRecord = FormerMemberRecords.Add(NodeId.None, address: null);
             IReadOnlyList<StoreRecord> all = await records.ListAsync(FormerMemberRecords.Folder, serializable: true).InPlace();
-            string[] surplus = [.. all.Where(record => record.Name != earlier.Name)
+            string[] surplus = [.. all.Where(record => record.Name != summaryRecord.Name)
                 .OrderByDescending(static record => record.Version).Skip(CountMax).Select(static record => record.Name)];
             if (surplus.Length == 0)
                 return;
-            await records.ChangeAsync([earlier]).InPlace();
+            await records.ChangeAsync([summaryRecord]).InPlace();
             await DeleteAsync(surplus, CancellationToken.None).InPlace();
         }
         catch (RaftKvException)
@@ -50,7 +50,8 @@ internal sealed class FormerMembers(IRaftNode node, StoreRecords records)
 
     private async Task DeleteAsync(string[] names, CancellationToken cancellationToken)
     {
-        foreach (RecordChange[] deletions in names.Select(static name => new RecordChange { Name = name, IsDeletion = true }).Chunk(DeletionsAtOnce))
+        foreach (RecordChange[] deletions in names.Select(static name => new RecordChange { Name = name, IsDeletion = true })
+            .Chunk(DeletionBatchSize))
             await records.ChangeAsync(deletions, cancellationToken).InPlace();
     }
 }

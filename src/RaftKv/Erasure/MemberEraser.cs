@@ -21,26 +21,26 @@ namespace RaftKv.Erasure;
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The job may use the cancellation source after the store has closed.")]
 internal sealed class MemberEraser(
-    IRaftNode node, KeyValueStateMachine machine, ILogEraser? logEraser, StoreReader reader, StoreProposer proposer, BackupKeeper? backups,
+    IRaftNode node, KeyValueStateMachine machine, ILogEraser? logEraser, StoreReader reader, StoreProposer proposer, BackupScheduler? backups,
     KeyValueStoreOptions options)
 {
     // If the copy cannot keep up with the writers, the switch makes them wait for it.
     private const int CatchUpsMax = 16;
 
     private static readonly TimeSpan YieldPause = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan FailurePause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan FailureDelay = TimeSpan.FromSeconds(5);
 
     // A follower that is further behind needs a snapshot once the leader has released its log.
-    private static readonly TimeSpan FollowerPatience = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan FollowerTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(2);
 
     private readonly DedicatedThreads _threads = new(node.Time);
     private readonly ILogger _logger = StoreLog.Of(options);
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _lock = new();
     private bool _isRunning;
-    private bool _isDue;
+    private bool _hasWork;
     private TimeSpan _rewriteTime;
 
     private NodeId Self => node.Status.NodeId;
@@ -52,7 +52,7 @@ internal sealed class MemberEraser(
     {
         lock (_lock)
         {
-            _isDue = true;
+            _hasWork = true;
             if (_isRunning || machine.Erasure.Revision == 0)
                 return;
             _isRunning = true;
@@ -68,13 +68,13 @@ internal sealed class MemberEraser(
         BackgroundTrace.Suppress();
         try
         {
-            while (TakeDue())
+            while (TryTakeWork())
             {
                 if (await AttemptAsync(machine.Erasure.Revision).InPlace() is not { } pause)
                     continue;
                 await _threads.Pause(pause, _closing.Token);
                 lock (_lock)
-                    _isDue = true;
+                    _hasWork = true;
             }
         }
         catch (OperationCanceledException)
@@ -83,11 +83,11 @@ internal sealed class MemberEraser(
         }
     }
 
-    private bool TakeDue()
+    private bool TryTakeWork()
     {
         lock (_lock)
         {
-            (_isRunning, _isDue) = (_isDue && node.Status.StopReason is null, false);
+            (_isRunning, _hasWork) = (_hasWork && node.Status.StopReason is null, false);
             return _isRunning;
         }
     }
@@ -97,19 +97,19 @@ internal sealed class MemberEraser(
     {
         try
         {
-            return await EraseAsync(revision).InPlace() ? null : FailurePause;
+            return await EraseAsync(revision).InPlace() ? null : FailureDelay;
         }
         catch (RaftKvException)
         {
             // There is no leader, or the member is being repaired. Requests report that.
-            return RetryPause;
+            return RetryDelay;
         }
         catch (Exception failure) when (failure is not OperationCanceledException)
         {
             _closing.Token.ThrowIfCancellationRequested();
             await ReportFailureAsync(revision, failure).InPlace();
             // A rewrite that keeps failing then takes at most a fifth of the time.
-            return FailurePause + (4 * _rewriteTime);
+            return FailureDelay + (4 * _rewriteTime);
         }
     }
 
@@ -135,11 +135,11 @@ internal sealed class MemberEraser(
                 await RewriteStoreAsync(revision).InPlace();
             LogDeleted(machine.Rewriter!.DeleteCopies());
         }
-        string[] remainders = [.. (options.RollbackCopies?.Invoke() ?? []).Append(log.Remainder).OfType<string>()];
-        ErasureReport done = new(ErasureStep.Done, ErasureText.Join(remainders));
-        if (done != report)
+        string[] remainders = [.. (options.RollbackCopies?.Invoke() ?? []).Append(log.UnerasableData).OfType<string>()];
+        ErasureReport doneReport = new(ErasureStep.Done, ErasureText.Join(remainders));
+        if (doneReport != report)
         {
-            await ReportAsync(revision, done).InPlace();
+            await ReportAsync(revision, doneReport).InPlace();
             ErasureLog.Done(_logger, Self, revision);
             foreach (string remainder in remainders)
                 ErasureLog.Remains(_logger, Self, remainder);
@@ -149,19 +149,19 @@ internal sealed class MemberEraser(
 
     private async Task EraseLogAsync(ILogEraser log, long revision)
     {
-        LogIndex through = machine.Applied.Index;
-        bool HaveFollowersCaughtUp() => !node.Members.List().Any(member => member.IsActive != false && member.Match < through);
-        await WaitAtMostAsync(FollowerPatience, token => node.WaitForStatusAsync(_ => HaveFollowersCaughtUp(), token)).InPlace();
-        await _threads.Wait(log.ReleaseAsync(through), _closing.Token);
-        for (long start = Time.GetTimestamp(); Time.GetElapsedTime(start) < Patience;)
+        LogIndex lastIndex = machine.Applied.Index;
+        bool HaveFollowersCaughtUp() => !node.Members.List().Any(member => member.IsActive != false && member.Match < lastIndex);
+        await WaitAtMostAsync(FollowerTimeout, token => node.WaitForStatusAsync(_ => HaveFollowersCaughtUp(), token)).InPlace();
+        await _threads.Wait(log.ReleaseAsync(lastIndex), _closing.Token);
+        for (long start = Time.GetTimestamp(); Time.GetElapsedTime(start) < StepTimeout;)
         {
-            await WaitAtMostAsync(FailurePause, token => node.WaitForStatusAsync(status => status.Raft.Base.Index >= through, token)).InPlace();
+            await WaitAtMostAsync(FailureDelay, token => node.WaitForStatusAsync(status => status.Raft.Base.Index >= lastIndex, token)).InPlace();
             if (await _threads.Wait(log.TryFinishAsync(revision), _closing.Token) is { } damaged)
             {
                 LogDeleted(damaged);
                 return;
             }
-            await _threads.Pause(RetryPause, _closing.Token);
+            await _threads.Pause(RetryDelay, _closing.Token);
         }
         throw new IOException("The log's old entries are still needed, probably by another group of the host.");
     }
@@ -169,7 +169,7 @@ internal sealed class MemberEraser(
     private async Task RewriteStoreAsync(long revision)
     {
         StoreRewriter rewriter = machine.Rewriter!;
-        WorkThrottle throttle = new(Time, length => _threads.Rest(length, _closing.Token), _threads.Scheduler.Processors);
+        WorkThrottle throttle = new(Time, length => _threads.Sleep(length, _closing.Token), _threads.Scheduler.Processors);
         long start = Time.GetTimestamp();
         try
         {
@@ -182,14 +182,14 @@ internal sealed class MemberEraser(
             await YieldAsync();
             rewriter.Switch();
             // A reader may be about to begin its transaction on the old file.
-            await WaitAtMostAsync(Patience, machine.Readers.WaitUntilEmptyAsync).InPlace();
+            await WaitAtMostAsync(StepTimeout, machine.Readers.WaitUntilEmptyAsync).InPlace();
         }
         finally
         {
             _rewriteTime = Time.GetElapsedTime(start);
             rewriter.End();
         }
-        backups?.Hurry();
+        backups?.RequestRound();
     }
 
     // In a simulation, which has one thread, writes and crashes can happen between two steps only if the job pauses there.
@@ -211,7 +211,7 @@ internal sealed class MemberEraser(
     private async Task ReportAsync(long revision, ErasureReport report)
     {
         EraseCommand command = new(report.Step, revision, Self.Value, Encoding.UTF8.GetBytes(report.Text));
-        StoreProposer.Accept(await _threads.Wait(proposer.TellAsync(command)));
+        StoreProposer.EnsureApplied(await _threads.Wait(proposer.ProposeOnceAsync(command)));
     }
 
     private async Task ReportFailureAsync(long revision, Exception failure)

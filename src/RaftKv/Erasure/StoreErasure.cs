@@ -13,13 +13,13 @@ namespace RaftKv.Erasure;
 /// <see cref="MemberEraser"/> each member's.
 /// </summary>
 internal sealed class StoreErasure(
-    IRaftNode node, StoreReader reader, ErasureStarter starter, ErasureWaiter waiter, BackupKeeper? backups, Func<NodeId, string> nameOf)
+    IRaftNode node, StoreReader reader, ErasureStarter starter, ErasureWaiter waiter, BackupScheduler? backups, Func<NodeId, string> nameOf)
 {
     /// <summary>How long a caller waits for the members by default.</summary>
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromMinutes(10);
 
     // How long a status query waits for a change of the members to be applied.
-    private static readonly TimeSpan ChangePatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MembershipChangeTimeout = TimeSpan.FromSeconds(1);
 
     /// <inheritdoc cref="KeyValueStore.EraseAsync"/>
     public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout, bool isForced, CancellationToken cancellationToken)
@@ -28,7 +28,7 @@ internal sealed class StoreErasure(
         ArgumentOutOfRangeException.ThrowIfLessThan(patience, TimeSpan.Zero, nameof(timeout));
         await starter.RequestAsync(isForced, cancellationToken).InPlace();
         // Even with a short timeout, the history is compacted when the call returns, unless the backups hold the erasure up.
-        await WaitAsync(status => status.PendingReason is null || status.IsBlockedByBackup, starter.Patience, cancellationToken).InPlace();
+        await WaitAsync(status => status.PendingReason is null || status.IsBlockedByBackup, starter.StartTimeout, cancellationToken).InPlace();
         return await WaitAsync(static status => !status.IsRunning, patience, cancellationToken).InPlace();
     }
 
@@ -36,15 +36,15 @@ internal sealed class StoreErasure(
     public async Task<ErasureStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
         await reader.BarrierAsync(cancellationToken).InPlace();
-        return ReadStatus() is { AreMembersChanging: false } settled
-            ? settled
-            : await WaitAsync(static status => !status.AreMembersChanging, ChangePatience, cancellationToken).InPlace();
+        return ReadStatus() is { AreMembersChanging: false } stable
+            ? stable
+            : await WaitAsync(static status => !status.AreMembersChanging, MembershipChangeTimeout, cancellationToken).InPlace();
     }
 
-    private async Task<ErasureStatus> WaitAsync(Func<ErasureStatus, bool> isFinal, TimeSpan patience, CancellationToken cancellationToken)
+    private async Task<ErasureStatus> WaitAsync(Func<ErasureStatus, bool> isFinal, TimeSpan waitTimeout, CancellationToken cancellationToken)
     {
         ErasureStatus? status = null;
-        await waiter.WaitAsync(() => (status = TryReadStatus() ?? status) is not null && isFinal(status), patience, cancellationToken).InPlace();
+        await waiter.WaitAsync(() => (status = TryReadStatus() ?? status) is not null && isFinal(status), waitTimeout, cancellationToken).InPlace();
         return status ?? ReadStatus();
     }
 
@@ -72,7 +72,7 @@ internal sealed class StoreErasure(
     private ErasureStatus ReadStatus(MvccReadTransaction view, IReadOnlyList<ClusterMember> current, RaftNodeStatus status)
     {
         ErasureRecord erasure = ErasureRecord.Read(view);
-        (bool isPending, long revision) = (erasure.Pending > 0, Math.Max(erasure.Pending, erasure.Revision));
+        (bool isPending, long revision) = (erasure.PendingRevision > 0, Math.Max(erasure.PendingRevision, erasure.Revision));
         ErasureReport? ReportOf(NodeId member) => isPending ? null : ErasureReport.Read(view, member);
         MemberErasure[] members =
         [

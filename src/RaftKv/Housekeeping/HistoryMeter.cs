@@ -11,10 +11,10 @@ internal sealed class HistoryMeter(long stepBytes)
 
     // One mark per step: a revision, and the total bytes measured up to that revision.
     private readonly Queue<(long Revision, long Total)> _marks = new();
-    private long _next;
-    private long _total;
-    private long _marked;
-    private long _compacted;
+    private long _nextRevision;
+    private long _totalBytes;
+    private long _bytesAtLastMark;
+    private long _compactedBytes;
 
     /// <summary>The size of the history that has been measured so far.</summary>
     public long Bytes
@@ -22,19 +22,19 @@ internal sealed class HistoryMeter(long stepBytes)
         get
         {
             lock (_lock)
-                return _total - _compacted;
+                return _totalBytes - _compactedBytes;
         }
     }
 
     /// <summary>Subtracts the compacted revisions from the size.</summary>
-    public void Compacted(long revision)
+    public void OnCompacted(long revision)
     {
         lock (_lock)
         {
             while (_marks.TryPeek(out (long Revision, long Total) mark) && mark.Revision <= revision)
-                _compacted = _marks.Dequeue().Total;
-            if (_next <= revision + 1)
-                (_next, _compacted, _marked) = (revision + 1, _total, _total);
+                _compactedBytes = _marks.Dequeue().Total;
+            if (_nextRevision <= revision + 1)
+                (_nextRevision, _compactedBytes, _bytesAtLastMark) = (revision + 1, _totalBytes, _totalBytes);
         }
     }
 
@@ -42,21 +42,21 @@ internal sealed class HistoryMeter(long stepBytes)
     /// <returns>Whether there is more to measure.</returns>
     public bool Measure(MvccReadTransaction view)
     {
-        Compacted(view.CompactedRevision);
-        long bytes = view.MeasureHistory(_next, stepBytes, out long next);
+        OnCompacted(view.CompactedRevision);
+        long bytes = view.MeasureHistory(_nextRevision, stepBytes, out long nextRevision);
         lock (_lock)
         {
-            (_next, _total) = (next, _total + bytes);
-            if (_total - _marked >= stepBytes)
-                _marks.Enqueue((next - 1, _marked = _total));
+            (_nextRevision, _totalBytes) = (nextRevision, _totalBytes + bytes);
+            if (_totalBytes - _bytesAtLastMark >= stepBytes)
+                _marks.Enqueue((nextRevision - 1, _bytesAtLastMark = _totalBytes));
         }
-        return next <= view.Revision;
+        return nextRevision <= view.Revision;
     }
 
     /// <summary>Returns the oldest revision whose compaction leaves at most <paramref name="bytes"/> of history, or 0 if none is known.</summary>
-    public long Leaving(long bytes)
+    public long FindCompactionRevision(long bytes)
     {
         lock (_lock)
-            return _marks.FirstOrDefault(mark => _total - mark.Total <= bytes).Revision;
+            return _marks.FirstOrDefault(mark => _totalBytes - mark.Total <= bytes).Revision;
     }
 }

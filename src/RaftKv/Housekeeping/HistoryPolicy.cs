@@ -33,23 +33,23 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
     private bool? _isRestored;
 
     /// <summary>Whether the history is limited by age or by the number of revisions.</summary>
-    public bool HasOtherBound => options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
+    public bool HasAgeOrRevisionLimit => options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
 
     /// <summary>The limit according to the options alone, or 0 for none. The records may change it.</summary>
-    public long ConfiguredBound => options.HistoryBytesMax ?? (_usesPeers ? DefaultBound : 0);
+    public long ConfiguredLimit => options.HistoryBytesMax ?? (_usesPeers ? DefaultLimit : 0);
 
     /// <summary>The default limit, which leaves half of the quota for live data.</summary>
-    public long DefaultBound => options.StoreBytesMax > 0 ? Math.Min(DefaultBytesMax, options.StoreBytesMax / 2) : DefaultBytesMax;
+    public long DefaultLimit => options.StoreBytesMax > 0 ? Math.Min(DefaultBytesMax, options.StoreBytesMax / 2) : DefaultBytesMax;
 
-    /// <summary>Whether this member has written <see cref="DueRecord"/>.</summary>
+    /// <summary>Whether this member has written <see cref="PendingRecord"/>.</summary>
     public bool IsRecorded { get; set; }
 
     /// <summary>The change that the leader should propose, so that the decision outlasts the current members. Null if none is due.</summary>
-    public ChangeRecordsCommand? DueRecord => !IsRecorded && DueChange() is { } change ? new([change]) : null;
+    public ChangeRecordsCommand? PendingRecord => !IsRecorded && PendingChange() is { } change ? new([change]) : null;
 
-    private bool IsBoundByPeers => _usesPeers && options.HistoryBytesMax is null;
+    private bool UsesPeersDefault => _usesPeers && options.HistoryBytesMax is null;
 
-    private bool HasNoOption => options.HistoryBytesMax is null && !HasOtherBound;
+    private bool HasNoRetention => options.HistoryBytesMax is null && !HasAgeOrRevisionLimit;
 
     // Whether any member's ID was configured by hand. Earlier releases did not record that Peers bootstrapped a cluster, so after the initial members
     // have left, the IDs are the only evidence. Peers generates IDs of twelve digits. An operator can choose such an ID too, so the IDs can prove
@@ -61,19 +61,19 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
 
     /// <summary>Returns the limit, or 0 for none.</summary>
     /// <exception cref="RaftKvException">The store cannot be read.</exception>
-    public long ReadBound()
+    public long ReadLimit()
     {
-        bool predatesPeers = IsBoundByPeers && ((HasConfiguredMember && !Has(RestoredRecord)) || Has(PredatesPeersRecord));
-        long bound = predatesPeers ? 0 : ConfiguredBound;
-        return bound == 0 && HasNoOption && Has(ObjectsRecord) ? DefaultBound : bound;
+        bool predatesPeers = UsesPeersDefault && ((HasConfiguredMember && !HasRecord(RestoredRecord)) || HasRecord(PredatesPeersRecord));
+        long limit = predatesPeers ? 0 : ConfiguredLimit;
+        return limit == 0 && HasNoRetention && HasRecord(ObjectsRecord) ? DefaultLimit : limit;
     }
 
     /// <summary>Whether the default limit applies. Nobody has asked for that history, so it is dropped before a write is rejected.</summary>
-    public bool YieldsToWrites()
+    public bool CanDropHistoryForWrites()
     {
         try
         {
-            return options.HistoryBytesMax is null && ReadBound() > 0;
+            return options.HistoryBytesMax is null && ReadLimit() > 0;
         }
         catch (RaftKvException)
         {
@@ -83,13 +83,13 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
     }
 
     /// <summary>Returns the record that enables the default limit, or null if a retention is configured or the store is large.</summary>
-    public RecordChange? BoundForObjects(long usedBytes) =>
-        HasNoOption && usedBytes < LargeStoreBytes ? new RecordChange { Name = ObjectsRecord } : null;
+    public RecordChange? CreateObjectsLimitRecord(long usedBytes) =>
+        HasNoRetention && usedBytes < LargeStoreBytes ? new RecordChange { Name = ObjectsRecord } : null;
 
-    private RecordChange? DueChange()
+    private RecordChange? PendingChange()
     {
         if (_usesPeers)
-            return IsBoundByPeers && HasConfiguredMember && IsRestored() == false ? new RecordChange { Name = PredatesPeersRecord } : null;
+            return UsesPeersDefault && HasConfiguredMember && IsRestored() == false ? new RecordChange { Name = PredatesPeersRecord } : null;
         // The cluster runs without Peers. Record that if the IDs do not show it, so that adding Peers later does not make it look like a new cluster.
         if (!HasConfiguredId)
             return new RecordChange { Name = PredatesPeersRecord };
@@ -101,7 +101,7 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
     {
         try
         {
-            return _isRestored ??= Has(RestoredRecord);
+            return _isRestored ??= HasRecord(RestoredRecord);
         }
         catch (RaftKvException)
         {
@@ -109,5 +109,5 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
         }
     }
 
-    private bool Has(string record) => reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.Bytes(record)))) is not null;
+    private bool HasRecord(string record) => reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.Bytes(record)))) is not null;
 }

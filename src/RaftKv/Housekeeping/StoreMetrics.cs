@@ -24,8 +24,8 @@ internal sealed class StoreMetrics : IDisposable
         _meter.CreateObservableGauge("raftkv.store.used", () => machine.Store.UsedBytes, "By");
         _meter.CreateObservableGauge("raftkv.store.revision", () => machine.Store.Revision, "{revision}");
         _meter.CreateObservableGauge("raftkv.store.history", () => machine.Store.Revision - machine.Store.CompactedRevision, "{revision}");
-        _meter.CreateObservableGauge("raftkv.watches", () => watches.Watches, "{watch}");
-        _meter.CreateObservableCounter("raftkv.watch.reads", () => watches.Reads, "{read}");
+        _meter.CreateObservableGauge("raftkv.watches", () => watches.WatchCount, "{watch}");
+        _meter.CreateObservableCounter("raftkv.watch.reads", () => watches.ReadCount, "{read}");
         _meter.CreateObservableGauge("raftkv.store.alarms", () => machine.Alarms.Count, "{alarm}");
         _meter.CreateObservableCounter("raftkv.lease.expired", leasesExpired, "{lease}");
         if (options.Backup is not null)

@@ -42,7 +42,7 @@ public sealed class StoreImage : IDisposable
         return LeaseRecord.ReadAll(_view).ConvertAll(lease => new ImageLease(
             lease.Id,
             TimeSpan.FromMilliseconds(lease.Record!.Value.TimeToLive),
-            TimeSpan.FromMilliseconds(Math.Max(1, lease.Record.Value.RemainingAt(clock.For(lease.Id))))));
+            TimeSpan.FromMilliseconds(Math.Max(1, lease.Record.Value.RemainingAt(clock.ForLease(lease.Id))))));
     }
 
     /// <summary>Lists the active alarms.</summary>

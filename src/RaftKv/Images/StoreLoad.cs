@@ -27,16 +27,16 @@ public sealed class StoreLoad : IDisposable
     private const int BatchVersionsMax = 50_000;
 
     // The version of all imported leases and records. It is a constant, so that it is the same on all members. The source's log index is irrelevant.
-    private const long FormerEntry = 1;
+    private const long ImportedVersion = 1;
 
     private readonly MvccStore _store;
     private readonly int _format;
-    private readonly List<Command> _undecided = [];
+    private readonly List<Command> _uncommitted = [];
     private MvccWriteTransaction _batch;
     private CommandRunner _runner;
     private long _batchBytes;
     private int _batchVersions;
-    private bool _isUndecided;
+    private bool _isPastCommitIndex;
 
     internal StoreLoad(IStorageDirectory directory, int format)
     {
@@ -45,7 +45,7 @@ public sealed class StoreLoad : IDisposable
         // No version may wait outside its leaf, because nothing merges them during the load.
         _store = MvccStore.Open(
             directory, new MvccOptions { CacheBytes = cacheBytes, CheckpointBytes = long.MaxValue / 4, SettledBytesMax = long.MaxValue });
-        (_batch, _runner) = Begin();
+        (_batch, _runner) = BeginBatch();
         _batch.RaiseFormat(MachineFormat.StoreFormat(format));
     }
 
@@ -55,7 +55,7 @@ public sealed class StoreLoad : IDisposable
     /// <summary>The bytes in use in the store's file, as of the last committed batch.</summary>
     internal long UsedBytes => _store.UsedBytes;
 
-    internal IReadOnlyList<Command> Undecided => _undecided;
+    internal IReadOnlyList<Command> UncommittedCommands => _uncommitted;
 
     /// <summary>The open batch. It is valid until the next call of this class.</summary>
     internal MvccWriteTransaction Batch => _batch;
@@ -103,8 +103,8 @@ public sealed class StoreLoad : IDisposable
     /// <param name="at">The entry's position in the log.</param>
     public void Pass(LogPosition at)
     {
-        if (_isUndecided)
-            _undecided.Add(new Command(at, default));
+        if (_isPastCommitIndex)
+            _uncommitted.Add(new Command(at, default));
     }
 
     /// <summary>Replays a put, a delete or a transaction.</summary>
@@ -123,10 +123,10 @@ public sealed class StoreLoad : IDisposable
     public void SetLeases(LogPosition at, params IReadOnlyList<ImageLease> leases)
     {
         ArgumentNullException.ThrowIfNull(leases);
-        Run(at, new PlaceBlobsCommand(
+        Run(at, new WriteBlobsCommand(
         [
-            .. leases.Select(lease => new PlacedBlob(BlobNames.Lease(lease.Id), new LeaseRecord(
-                (long)lease.TimeToLive.TotalMilliseconds, FormerEntry, (long)lease.Remaining.TotalMilliseconds).Encode())),
+            .. leases.Select(lease => new BlobChange(BlobNames.Lease(lease.Id), new LeaseRecord(
+                (long)lease.TimeToLive.TotalMilliseconds, ImportedVersion, (long)lease.Remaining.TotalMilliseconds).Encode())),
         ]));
     }
 
@@ -134,25 +134,25 @@ public sealed class StoreLoad : IDisposable
     public void SetAlarm(LogPosition at, StoreAlarm alarm, bool isOn)
     {
         ArgumentNullException.ThrowIfNull(alarm);
-        Run(at, new PlaceBlobsCommand([new PlacedBlob(BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value), StoredAlarms.Write(alarm), !isOn)]));
+        Run(at, new WriteBlobsCommand([new BlobChange(BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value), StoredAlarms.Write(alarm), !isOn)]));
     }
 
     /// <summary>Replays an entry that changes a record. Before the first entry, it loads an existing record.</summary>
     public void SetRecord(LogPosition at, string name, ReadOnlySpan<byte> value) =>
-        Run(at, new PlaceBlobsCommand([new PlacedBlob(BlobNames.Record(KeyRange.Bytes(name)), StoredRecords.Write(value, FormerEntry))]));
+        Run(at, new WriteBlobsCommand([new BlobChange(BlobNames.Record(KeyRange.Bytes(name)), StoredRecords.Write(value, ImportedVersion))]));
 
     /// <summary>Marks the point after which entries might not be committed.</summary>
     /// <param name="at">The position of the last committed entry.</param>
     public void BeginUndecided(LogPosition at)
     {
         Commit(at);
-        _isUndecided = true;
+        _isPastCommitIndex = true;
     }
 
     /// <summary>Makes the state durable.</summary>
     internal void Complete()
     {
-        Invariant.Check(_isUndecided);
+        Invariant.Check(_isPastCommitIndex);
         _batch.Dispose();
         _store.Checkpoint();
     }
@@ -167,22 +167,22 @@ public sealed class StoreLoad : IDisposable
     private bool Run(LogPosition at, StoreCommand command)
     {
         Command entry = new(at, CommandCodec.Write(command), _format);
-        if (_isUndecided)
-            _undecided.Add(entry);
+        if (_isPastCommitIndex)
+            _uncommitted.Add(entry);
         else if ((_batchBytes += entry.Payload.Length) > BatchBytesMax)
             Commit(default);
         return _runner.Run(entry, isAwaited: false).Status is StoreStatus.Applied or StoreStatus.AppliedUnanswered;
     }
 
-    private void Commit(LogPosition at)
+    private void Commit(LogPosition position)
     {
-        _batch.Commit(new StorePosition(at.Term.Value, at.Index.Value));
+        _batch.Commit(new StorePosition(position.Term.Value, position.Index.Value));
         if (_store.CheckpointDue)
             _store.Checkpoint();
-        (_batch, _runner) = Begin();
+        (_batch, _runner) = BeginBatch();
     }
 
-    private (MvccWriteTransaction Batch, CommandRunner Runner) Begin()
+    private (MvccWriteTransaction Batch, CommandRunner Runner) BeginBatch()
     {
         (_batchBytes, _batchVersions) = (0, 0);
         MvccWriteTransaction batch = _store.BeginWrite();

@@ -13,7 +13,7 @@ public sealed class MemoryDirectory : IStorageDirectory
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, MemoryFile> _files = new(StringComparer.Ordinal);
     private readonly Dictionary<string, MemoryDirectory> _directories = [];
-    private DirectoryHold? _hold;
+    private DirectoryLock? _directoryLock;
 
     /// <inheritdoc/>
     public string Path { get; private init; } = "(memory)";
@@ -84,8 +84,8 @@ public sealed class MemoryDirectory : IStorageDirectory
     /// <inheritdoc/>
     public IDisposable Lock()
     {
-        DirectoryHold hold = new(this);
-        return Interlocked.CompareExchange(ref _hold, hold, null) is null ? hold : throw new StorageLockedException(
+        DirectoryLock directoryLock = new(this);
+        return Interlocked.CompareExchange(ref _directoryLock, directoryLock, null) is null ? directoryLock : throw new StorageLockedException(
             $"Another store is using {Path}.");
     }
 
@@ -96,8 +96,8 @@ public sealed class MemoryDirectory : IStorageDirectory
 
     private MemoryFile Find(string name) => _files.GetValueOrDefault(name) ?? throw new StorageIoException($"There is no file {name} in {Path}.");
 
-    private sealed class DirectoryHold(MemoryDirectory directory) : IDisposable
+    private sealed class DirectoryLock(MemoryDirectory directory) : IDisposable
     {
-        public void Dispose() => Interlocked.CompareExchange(ref directory._hold, null, this);
+        public void Dispose() => Interlocked.CompareExchange(ref directory._directoryLock, null, this);
     }
 }

@@ -13,15 +13,15 @@ internal sealed class SparseBytes
     {
         while (!destination.IsEmpty)
         {
-            int within = (int)(offset % ChunkBytes);
-            int take = Math.Min(destination.Length, ChunkBytes - within);
-            long number = offset / ChunkBytes;
-            if (number < _chunks.Count && _chunks[(int)number] is { } chunk)
-                chunk.AsSpan(within, take).CopyTo(destination);
+            int chunkOffset = (int)(offset % ChunkBytes);
+            int count = Math.Min(destination.Length, ChunkBytes - chunkOffset);
+            long chunkIndex = offset / ChunkBytes;
+            if (chunkIndex < _chunks.Count && _chunks[(int)chunkIndex] is { } chunk)
+                chunk.AsSpan(chunkOffset, count).CopyTo(destination);
             else
-                destination[..take].Clear();
-            destination = destination[take..];
-            offset += take;
+                destination[..count].Clear();
+            destination = destination[count..];
+            offset += count;
         }
     }
 
@@ -29,28 +29,28 @@ internal sealed class SparseBytes
     {
         while (!source.IsEmpty)
         {
-            int within = (int)(offset % ChunkBytes);
-            int take = Math.Min(source.Length, ChunkBytes - within);
-            int number = checked((int)(offset / ChunkBytes));
-            if (number >= _chunks.Count)
-                CollectionsMarshal.SetCount(_chunks, number + 1);
-            byte[] chunk = _chunks[number] ??= new byte[ChunkBytes];
-            source[..take].CopyTo(chunk.AsSpan(within));
-            source = source[take..];
-            offset += take;
+            int chunkOffset = (int)(offset % ChunkBytes);
+            int count = Math.Min(source.Length, ChunkBytes - chunkOffset);
+            int chunkIndex = checked((int)(offset / ChunkBytes));
+            if (chunkIndex >= _chunks.Count)
+                CollectionsMarshal.SetCount(_chunks, chunkIndex + 1);
+            byte[] chunk = _chunks[chunkIndex] ??= new byte[ChunkBytes];
+            source[..count].CopyTo(chunk.AsSpan(chunkOffset));
+            source = source[count..];
+            offset += count;
         }
     }
 
     /// <summary>Makes everything from an offset on read as zero.</summary>
     public void Truncate(long length)
     {
-        long number = length / ChunkBytes;
-        if (number >= _chunks.Count)
+        long chunkIndex = length / ChunkBytes;
+        if (chunkIndex >= _chunks.Count)
             return;
-        int within = (int)(length % ChunkBytes);
-        _chunks[(int)number]?.AsSpan(within).Clear();
-        int left = (int)number + (within > 0 ? 1 : 0);
-        _chunks.RemoveRange(left, _chunks.Count - left);
+        int chunkOffset = (int)(length % ChunkBytes);
+        _chunks[(int)chunkIndex]?.AsSpan(chunkOffset).Clear();
+        int chunksToKeep = (int)chunkIndex + (chunkOffset > 0 ? 1 : 0);
+        _chunks.RemoveRange(chunksToKeep, _chunks.Count - chunksToKeep);
     }
 
     public SparseBytes Clone()

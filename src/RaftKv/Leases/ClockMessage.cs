@@ -21,7 +21,7 @@ internal abstract record ClockMessage(long Term)
     {
         if (datagram.Span is not [Version, >= PollKind and <= HandoverKind and var kind, ..])
             return null;
-        WireReader reader = new(datagram[2..]);
+        FieldReader reader = new(datagram[2..]);
         long term = reader.Fixed();
         ClockMessage message = kind switch
         {
@@ -32,7 +32,7 @@ internal abstract record ClockMessage(long Term)
         return reader.Complete ? message : null;
     }
 
-    public ReadOnlyMemory<byte> Encode() => WireWriter.Write(writer =>
+    public ReadOnlyMemory<byte> Encode() => FieldWriter.Write(writer =>
     {
         writer.Byte(Version);
         writer.Byte(this switch { Poll => PollKind, WallClock => WallClockKind, _ => HandoverKind });
@@ -40,25 +40,25 @@ internal abstract record ClockMessage(long Term)
         WriteFields(writer);
     });
 
-    protected abstract void WriteFields(WireWriter writer);
+    protected abstract void WriteFields(FieldWriter writer);
 
     /// <summary>The leader reports the cluster's clock to a voter, and requests its wall clock.</summary>
-    public sealed record Poll(long Term, long AskedAt, long Index, ClockTime Clock) : ClockMessage(Term)
+    public sealed record Poll(long Term, long RequestedAt, long Index, ClockTime Clock) : ClockMessage(Term)
     {
-        protected override void WriteFields(WireWriter writer)
+        protected override void WriteFields(FieldWriter writer)
         {
-            writer.Varint(AskedAt);
+            writer.Varint(RequestedAt);
             writer.Varint(Index);
             Clock.Write(writer);
         }
     }
 
     /// <summary>The response to a poll.</summary>
-    public sealed record WallClock(long Term, long AskedAt, long Millis) : ClockMessage(Term)
+    public sealed record WallClock(long Term, long RequestedAt, long Millis) : ClockMessage(Term)
     {
-        protected override void WriteFields(WireWriter writer)
+        protected override void WriteFields(FieldWriter writer)
         {
-            writer.Varint(AskedAt);
+            writer.Varint(RequestedAt);
             writer.Varint(Millis);
         }
     }
@@ -66,6 +66,6 @@ internal abstract record ClockMessage(long Term)
     /// <summary>A former leader reports the remaining times of leases without a logged deadline to the leader of the next term.</summary>
     public sealed record Handover(long Term, List<LeaseReading> Readings) : ClockMessage(Term)
     {
-        protected override void WriteFields(WireWriter writer) => CommandCodec.WriteReadings(writer, Readings);
+        protected override void WriteFields(FieldWriter writer) => CommandCodec.WriteReadings(writer, Readings);
     }
 }

@@ -11,101 +11,101 @@ namespace RaftKv.Leases;
 /// Makes requests wait until the leader has deleted the keys that expired during an outage. The gate closes whenever an outage may have happened: at
 /// the start, while no leader is known, in each new term, and after a pause of this process. See OutageTests.
 /// </summary>
-internal sealed class ExpiryGate(OpeningNode node, StoreReader reader, LeaseRoute route)
+internal sealed class ExpiryGate(DeferredNode node, StoreReader reader, LeaseRouter router)
 {
     // A longer gap between two passes means that the process was paused. Its view of the leader is then outdated.
     private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private Task? _attempt;
-    private long _passedAt = node.Time.GetTimestamp();
-    private long _pauses;
-    private volatile Period? _confirmed;
+    private long _lastTickAt = node.Time.GetTimestamp();
+    private long _pauseCount;
+    private volatile StablePeriod? _confirmed;
     private volatile bool _hasLocalReadWaited;
 
     /// <summary>Whether a request that begins now need not wait.</summary>
-    public bool IsOpen => !WasPaused && _confirmed is { } confirmed && confirmed.Pauses == Volatile.Read(ref _pauses)
+    public bool IsOpen => !WasPaused && _confirmed is { } confirmed && confirmed.PauseCount == Volatile.Read(ref _pauseCount)
         && node.Status.Raft is var raft && raft.Leader != NodeId.None && raft.Term == confirmed.Term;
 
-    private bool WasPaused => node.Time.GetElapsedTime(Volatile.Read(ref _passedAt)) > PauseMin;
+    private bool WasPaused => node.Time.GetElapsedTime(Volatile.Read(ref _lastTickAt)) > PauseMin;
 
     /// <summary>Notes that the process is running. Called several times a second.</summary>
-    public void Pass()
+    public void Tick()
     {
         if (WasPaused)
-            Interlocked.Increment(ref _pauses);
-        Volatile.Write(ref _passedAt, node.Time.GetTimestamp());
+            Interlocked.Increment(ref _pauseCount);
+        Volatile.Write(ref _lastTickAt, node.Time.GetTimestamp());
     }
 
     /// <summary>Makes a command wait if its result or effect can depend on an expired key.</summary>
     public ValueTask DelayAsync(StoreCommand command, CancellationToken cancellationToken) =>
-        Reads(command) && !IsOpen ? WaitAsync(node.CallTimeout.Begin(), cancellationToken) : ValueTask.CompletedTask;
+        ReadsKeys(command) && !IsOpen ? WaitAsync(node.CallTimeout.Begin(), cancellationToken) : ValueTask.CompletedTask;
 
     /// <summary>Prepares a linearizable read while the gate is closed.</summary>
     public async ValueTask ReadBarrierAsync(CancellationToken cancellationToken)
     {
-        CallDeadline deadline = node.CallTimeout.Begin();
+        StoreCallDeadline deadline = node.CallTimeout.Begin();
         // The read needs a barrier of its own, because the shared attempt may have begun before the call.
         await node.ReadBarrierAsync(cancellationToken).InPlace();
         await WaitAsync(deadline, cancellationToken).InPlace();
     }
 
     /// <summary>Prepares a serializable read. It must work without a quorum, so it waits only on a sole voter, and only for one attempt.</summary>
-    public async ValueTask WaitIfAloneAsync(CancellationToken cancellationToken)
+    public async ValueTask WaitIfSoleVoterAsync(CancellationToken cancellationToken)
     {
-        await node.UntilOpenAsync(cancellationToken).InPlace();
-        if (IsAlone() && HasExpiringKeys())
-            await Task.WhenAny(Join(out _)).WaitAsync(cancellationToken).InPlace();
+        await node.WaitUntilOpenAsync(cancellationToken).InPlace();
+        if (IsSoleVoter() && HasExpiringKeys())
+            await Task.WhenAny(StartOrJoinAttempt(out _)).WaitAsync(cancellationToken).InPlace();
         _hasLocalReadWaited = true;
     }
 
-    /// <summary>Whether a serializable read must call <see cref="WaitIfAloneAsync"/>.</summary>
-    public bool DelaysLocalRead() => !node.IsOpen || (_confirmed is null && !_hasLocalReadWaited && IsAlone());
+    /// <summary>Whether a serializable read must call <see cref="WaitIfSoleVoterAsync"/>.</summary>
+    public bool DelaysLocalRead() => !node.IsOpen || (_confirmed is null && !_hasLocalReadWaited && IsSoleVoter());
 
-    private async ValueTask WaitAsync(CallDeadline deadline, CancellationToken cancellationToken)
+    private async ValueTask WaitAsync(StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
         if (IsOpen)
             return;
-        Task attempt = Join(out bool isOwn);
-        if (!isOwn)
+        Task attempt = StartOrJoinAttempt(out bool isNewAttempt);
+        if (!isNewAttempt)
         {
             // An earlier attempt may fail while this call has time left, or may predate the outage. The next attempt decides in those cases.
             await deadline.Limit(new ValueTask(Task.WhenAny(attempt).WaitAsync(cancellationToken))).InPlace();
             if (IsOpen)
                 return;
-            attempt = Join(out _);
+            attempt = StartOrJoinAttempt(out _);
         }
         await deadline.Limit(new ValueTask(attempt.WaitAsync(cancellationToken))).InPlace();
     }
 
-    private static bool Reads(StoreCommand command) => command switch
+    private static bool ReadsKeys(StoreCommand command) => command switch
     {
-        PutCommand put => Reads(put.Operation),
-        OperationCommand run => run.Operation is not PutOperation single || Reads(single),
+        PutCommand put => ReadsKeys(put.Operation),
+        OperationCommand operationCommand => operationCommand.Operation is not PutOperation single || ReadsKeys(single),
         _ => false,
     };
 
-    private static bool Reads(PutOperation put) => put.ReturnPrevious || put.KeepsValue || put.KeepsLease;
+    private static bool ReadsKeys(PutOperation put) => put.ReturnPrevious || put.KeepsValue || put.KeepsLease;
 
-    private bool IsAlone() => node.Status is var status && status.Raft.Configuration.Voters is [var voter] && voter == status.NodeId;
+    private bool IsSoleVoter() => node.Status is var status && status.Raft.Configuration.Voters is [var voter] && voter == status.NodeId;
 
     private bool HasExpiringKeys() => reader.Read(static view => view.ListBlobs(BlobNames.ExpiryLeases.Span, default, 1).Count > 0);
 
     // Concurrent requests share one attempt.
-    private Task Join(out bool isOwn)
+    private Task StartOrJoinAttempt(out bool isNewAttempt)
     {
         TaskCompletionSource attempt = new();
         lock (_lock)
         {
-            isOwn = _attempt is not { IsCompleted: false };
-            if (!isOwn)
+            isNewAttempt = _attempt is not { IsCompleted: false };
+            if (!isNewAttempt)
                 return _attempt!;
             _attempt = attempt.Task;
         }
         _ = AttemptAsync().ContinueWith(
-            ended =>
+            task =>
             {
-                attempt.SetFromTask(ended);
+                attempt.SetFromTask(task);
                 // Mark the exception as observed, because every caller may have been canceled.
                 return attempt.Task.Exception;
             },
@@ -116,27 +116,27 @@ internal sealed class ExpiryGate(OpeningNode node, StoreReader reader, LeaseRout
     private async Task AttemptAsync()
     {
         BackgroundTrace.Suppress();
-        CallDeadline deadline = node.CallTimeout.Begin();
+        StoreCallDeadline deadline = node.CallTimeout.Begin();
         await reader.BarrierAsync(CancellationToken.None).InPlace();
-        Pass();
-        Period period = new(node.Status.Raft.Term, Volatile.Read(ref _pauses));
+        Tick();
+        StablePeriod period = new(node.Status.Raft.Term, Volatile.Read(ref _pauseCount));
         try
         {
             // The leader delays its response for the reserved ID ExpiryLeaseIds.First until the expired keys are deleted.
             if (HasExpiringKeys())
             {
-                await deadline.Limit(route.AskAsync(ExpiryLeaseIds.First, keepsAlive: false, default), WriteOutcome.NotApplied).InPlace();
+                await deadline.Limit(router.RequestAsync(ExpiryLeaseIds.First, isKeepAlive: false, default), WriteOutcome.NotApplied).InPlace();
                 await deadline.Limit(reader.BarrierAsync(CancellationToken.None)).InPlace();
             }
         }
-        catch (RaftKvException failed) when (failed.Outcome != WriteOutcome.NotApplied)
+        catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)
         {
-            string message = $"The leader did not confirm that expired keys are deleted ({failed.Error}); nothing was changed. Try again.";
-            throw new RaftKvException(message, WriteOutcome.NotApplied, failed.LeaderHint, failed) { Error = failed.Error };
+            string message = $"The leader did not confirm that expired keys are deleted ({failure.Error}); nothing was changed. Try again.";
+            throw new RaftKvException(message, WriteOutcome.NotApplied, failure.LeaderHint, failure) { Error = failure.Error };
         }
         _confirmed = period;
     }
 
     // A time without a leader change or a pause.
-    private sealed record Period(Term Term, long Pauses);
+    private sealed record StablePeriod(Term Term, long PauseCount);
 }

@@ -10,8 +10,8 @@ internal sealed class LeaseBatch
     /// <summary>The renewals to acknowledge once the entry is applied.</summary>
     public List<LeaseCall> Calls { get; } = [];
 
-    /// <summary>What <see cref="LeaseEntry.Recorded"/> becomes once the entry is applied.</summary>
-    public Dictionary<LeaseEntry, long> Recorded { get; } = [];
+    /// <summary>What <see cref="LeaseEntry.LoggedDeadline"/> becomes once the entry is applied.</summary>
+    public Dictionary<LeaseEntry, long> LoggedDeadlines { get; } = [];
 
     public List<LeaseEntry> Expiring { get; } = [];
 

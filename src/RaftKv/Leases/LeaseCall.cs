@@ -1,15 +1,15 @@
 namespace RaftKv.Leases;
 
 /// <summary>A request that only the leader can serve: to renew a lease, or to report its remaining time.</summary>
-internal abstract class LeaseCall(long id, bool keepsAlive)
+internal abstract class LeaseCall(long id, bool isKeepAlive)
 {
     public long Id => id;
 
-    public bool KeepsAlive => keepsAlive;
+    public bool IsKeepAlive => isKeepAlive;
 
     /// <summary>Whether the caller has stopped waiting.</summary>
-    public abstract bool IsOver { get; }
+    public abstract bool IsFinished { get; }
 
     /// <summary>Receives the response. It is called once for each attempt, with no lock held.</summary>
-    public abstract void End(in LeaseAnswer answer);
+    public abstract void Complete(in LeaderLeaseResponse response);
 }

@@ -10,21 +10,21 @@ namespace RaftKv.Leases;
 /// </remarks>
 internal sealed class LeaseEntry
 {
-    /// <summary>The value of <see cref="Recorded"/> for a held lease.</summary>
-    public const long Held = long.MaxValue;
+    /// <summary>The value of <see cref="LoggedDeadline"/> for a held lease.</summary>
+    public const long NoDeadline = long.MaxValue;
 
     // A held lease gets a logged deadline after this many tenths of its time to live without a renewal. Holders usually renew after a third, so their
     // renewals need no log entry.
-    private const int HeldTenths = 4;
+    private const int UnloggedTenths = 4;
 
     // The most that a leader crash can extend a held lease. Even with the election, the extension stays below a minute.
-    private const long HeldMillisMax = 45_000;
+    private const long UnloggedMillisMax = 45_000;
 
     private const long StepMillisMin = 1000;
     private const long SlackMillisMin = 250;
 
     // The remaining time that was last logged.
-    private long _recordedRemaining;
+    private long _loggedRemaining;
 
     /// <param name="id">The lease.</param>
     /// <param name="record">Its stored state.</param>
@@ -32,18 +32,18 @@ internal sealed class LeaseEntry
     /// <param name="clock">The time on the cluster's clock.</param>
     public LeaseEntry(long id, in LeaseRecord record, long now, long clock)
     {
-        (Id, Grant, TimeToLive) = (id, record.Grant, record.TimeToLive);
+        (Id, GrantIndex, TimeToLive) = (id, record.GrantIndex, record.TimeToLive);
         HasInheritedDeadline = record.Deadline is not null;
-        _recordedRemaining = record.RemainingAt(clock);
-        Deadline = now + _recordedRemaining;
+        _loggedRemaining = record.RemainingAt(clock);
+        Deadline = now + _loggedRemaining;
         // Force the first renewal through the log if the deadline is inherited, because this leader's clock may be behind the next leader's estimate.
-        Recorded = HasInheritedDeadline || record.Remaining < TimeToLive ? long.MinValue : Held;
-        IsStale = !HasInheritedDeadline && Recorded != Held;
+        LoggedDeadline = HasInheritedDeadline || record.Remaining < TimeToLive ? long.MinValue : NoDeadline;
+        NeedsLogging = !HasInheritedDeadline && LoggedDeadline != NoDeadline;
     }
 
     public long Id { get; }
 
-    public long Grant { get; }
+    public long GrantIndex { get; }
 
     public long TimeToLive { get; }
 
@@ -53,10 +53,10 @@ internal sealed class LeaseEntry
     public long Deadline { get; private set; }
 
     /// <summary>The next leader keeps the lease at least until this time. A renewal beyond it must go through the log.</summary>
-    public long Recorded { get; set; }
+    public long LoggedDeadline { get; set; }
 
     /// <summary>Whether the deadline must be logged as soon as possible.</summary>
-    public bool IsStale { get; set; }
+    public bool NeedsLogging { get; set; }
 
     /// <summary>Whether the lease existed before this term, and has not been renewed in it.</summary>
     public bool IsInherited { get; set; }
@@ -76,11 +76,11 @@ internal sealed class LeaseEntry
     public bool IsRenewedOften { get; private set; }
 
     /// <summary>Added to the logged deadline of a lease of expiring keys, so that the next puts renew it without a log entry.</summary>
-    public long Slack => CountsDowntime ? SlackMillisMin + (TimeToLive / 1000) : 0;
+    public long SlackMillis => CountsDowntime ? SlackMillisMin + (TimeToLive / 1000) : 0;
 
     public void Renew(long now)
     {
-        IsRenewedOften = now - (Deadline - TimeToLive) < HeldMillisMax;
+        IsRenewedOften = now - (Deadline - TimeToLive) < UnloggedMillisMax;
         Deadline = Math.Max(Deadline, now + TimeToLive);
         (IsInherited, HasInheritedDeadline) = (false, false);
     }
@@ -88,16 +88,16 @@ internal sealed class LeaseEntry
     public void Shorten(long deadline) => Deadline = Math.Min(Deadline, deadline);
 
     /// <summary>Notes that the remaining time is being logged.</summary>
-    public void MarkRecorded(long now) => (IsStale, _recordedRemaining) = (false, Deadline - now);
+    public void MarkLogged(long now) => (NeedsLogging, _loggedRemaining) = (false, Deadline - now);
 
     /// <summary>When the lease must be recorded or expired.</summary>
     /// <param name="hasClock">Whether the log has a clock. Without one, the log holds a remaining time, which must be rewritten periodically.</param>
-    public long Due(bool hasClock)
+    public long NextActionAt(bool hasClock)
     {
-        if (IsStale || (hasClock && CountsDowntime && Recorded == Held))
+        if (NeedsLogging || (hasClock && CountsDowntime && LoggedDeadline == NoDeadline))
             return long.MinValue;
-        if (Recorded == Held)
-            return Deadline - TimeToLive + Math.Min(TimeToLive * HeldTenths / 10, hasClock ? HeldMillisMax : long.MaxValue);
-        return hasClock ? Deadline : Math.Min(Deadline, Deadline - _recordedRemaining + Math.Max(StepMillisMin, TimeToLive / 8));
+        if (LoggedDeadline == NoDeadline)
+            return Deadline - TimeToLive + Math.Min(TimeToLive * UnloggedTenths / 10, hasClock ? UnloggedMillisMax : long.MaxValue);
+        return hasClock ? Deadline : Math.Min(Deadline, Deadline - _loggedRemaining + Math.Max(StepMillisMin, TimeToLive / 8));
     }
 }

@@ -33,7 +33,7 @@ internal sealed class LeaseKeeper
     // The term in which this member leads, or null. The leases are null until they are loaded; updates that arrive earlier are buffered.
     private Term? _term;
     private LeaderLeases? _leases;
-    private List<Action<LeaderLeases>> _missed = [];
+    private List<Action<LeaderLeases>> _bufferedUpdates = [];
     private LeaseHandover? _handover;
     private TaskCompletionSource? _stopped;
 
@@ -43,16 +43,16 @@ internal sealed class LeaseKeeper
     private bool _isConfirming;
     private bool _isLogging;
 
-    public LeaseKeeper(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? given)
+    public LeaseKeeper(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseTime)
     {
         (_node, _machine, _reader, _proposer) = (node, machine, reader, proposer);
         // At most 200 KB, so that other commands do not wait long.
         _readingsMax = Math.Clamp((proposer.RequestBytesMax - CommandOverheadBytes) / LeaseReading.BytesMax, 1, 8000);
-        _time = new LeaseTime(given ?? node.Time, given is null ? null : ContinuousClock.Instance, () => node.Leader is not null);
+        _time = new LeaseTime(customLeaseTime ?? node.Time, customLeaseTime is null ? null : ContinuousClock.Instance, () => node.Leader is not null);
     }
 
     /// <summary>How many leases this member has expired.</summary>
-    public long Expired { get; private set; }
+    public long ExpiredCount { get; private set; }
 
     /// <summary>A bug that has stopped the keeper, or null.</summary>
     public Exception? Fault { get; private set; }
@@ -65,14 +65,14 @@ internal sealed class LeaseKeeper
     private NodeId[] Voters => [.. _node.Status.Raft.Configuration.Voters];
 
     /// <summary>Accepts a request if this member is the leader.</summary>
-    public bool TryTake(LeaseCall call)
+    public bool TryAccept(LeaseCall call)
     {
         // Start a new term before accepting the call, because starting a term ends all waiting calls.
         if (IsTermNew())
             Advance();
         lock (_lock)
         {
-            if (LeadsIn() is not { } term)
+            if (LeadingTerm() is not { } term)
                 return false;
             if (call.Id == ExpiryLeaseIds.First)
                 _leases?.BeginSweep();
@@ -86,19 +86,19 @@ internal sealed class LeaseKeeper
     }
 
     /// <summary>Does the periodic work: notices leader changes, polls the clocks and expires leases.</summary>
-    public void Pass()
+    public void Tick()
     {
         lock (_lock)
         {
-            _time.Pass();
+            _time.Tick();
             ObserveClock();
-            _leases?.Pass();
+            _leases?.Tick();
         }
-        Advance(isPass: true);
+        Advance(isTick: true);
     }
 
     /// <summary>Handles the changes of a batch that the state machine has applied, before its results are returned.</summary>
-    public void Changed(IReadOnlyList<LeaseChange> changes)
+    public void OnLeasesChanged(IReadOnlyList<LeaseChange> changes)
     {
         lock (_lock)
         {
@@ -106,15 +106,15 @@ internal sealed class LeaseKeeper
             if (_leases is not null)
                 _leases.Apply(changes);
             else if (_term is not null)
-                _missed.Add(leases => leases.Apply(changes));
+                _bufferedUpdates.Add(leases => leases.Apply(changes));
         }
     }
 
     /// <summary>Notes that leases have lost a key. Does nothing before the leases are loaded, because loading checks each lease.</summary>
-    public void Detached(IReadOnlyCollection<long> leases)
+    public void OnKeysDetached(IReadOnlyCollection<long> leases)
     {
         lock (_lock)
-            _leases?.Detach(leases);
+            _leases?.OnKeysDetached(leases);
     }
 
     /// <summary>Handles a message from another member.</summary>
@@ -124,7 +124,7 @@ internal sealed class LeaseKeeper
         {
             lock (_lock)
                 _estimate.Observe(poll.Index, poll.Clock, _time.Now());
-            _node.SendDatagram(from, new ClockMessage.WallClock(poll.Term, poll.AskedAt, _time.WallMillis).Encode());
+            _node.SendDatagram(from, new ClockMessage.WallClock(poll.Term, poll.RequestedAt, _time.WallMillis).Encode());
             return;
         }
         if (IsTermNew())
@@ -135,11 +135,11 @@ internal sealed class LeaseKeeper
             if (message.Term != _term?.Value)
                 return;
             if (message is ClockMessage.WallClock wall)
-                _leases?.AddWallClock(from, wall.Millis, wall.AskedAt, Voters);
+                _leases?.AddWallClock(from, wall.Millis, wall.RequestedAt, Voters);
             else if (_leases is not null)
-                _leases.TakeOver(((ClockMessage.Handover)message).Readings, now);
+                _leases.ApplyHandover(((ClockMessage.Handover)message).Readings, now);
             else
-                _missed.Add(leases => leases.TakeOver(((ClockMessage.Handover)message).Readings, now));
+                _bufferedUpdates.Add(leases => leases.ApplyHandover(((ClockMessage.Handover)message).Readings, now));
         }
         Advance();
     }
@@ -158,7 +158,7 @@ internal sealed class LeaseKeeper
     }
 
     /// <summary>Whether a quorum confirms the current leader before the request timeout.</summary>
-    public async Task<bool> IsConfirmedAsync()
+    public async Task<bool> ConfirmLeaderAsync()
     {
         BackgroundTrace.Suppress();
         try
@@ -172,12 +172,12 @@ internal sealed class LeaseKeeper
         }
     }
 
-    private Term? LeadsIn() => _node.Status.LeadingTerm;
+    private Term? LeadingTerm() => _node.Status.LeadingTerm;
 
     private bool IsTermNew()
     {
         lock (_lock)
-            return LeadsIn() != _term;
+            return LeadingTerm() != _term;
     }
 
     private ClockRecord ObserveClock()
@@ -189,51 +189,51 @@ internal sealed class LeaseKeeper
     }
 
     // Starts the work that is due and not yet in flight. It never waits.
-    private void Advance(bool isPass = false)
+    private void Advance(bool isTick = false)
     {
-        List<LeaseCall>? ended = null;
+        List<LeaseCall>? abortedCalls = null;
         List<(NodeId To, ClockMessage Message)>? messages = null;
-        Term? begun = null;
-        (bool confirms, bool logs) = (false, false);
+        Term? newTerm = null;
+        (bool shouldConfirm, bool shouldLog) = (false, false);
         TaskCompletionSource? stopped;
         lock (_lock)
         {
-            Term? leads = LeadsIn();
-            if (leads != _term)
+            Term? leadingTerm = LeadingTerm();
+            if (leadingTerm != _term)
             {
-                ended = EndTerm();
-                _term = begun = leads;
+                abortedCalls = EndTerm();
+                _term = newTerm = leadingTerm;
             }
-            if (_handover is { } handover && (isPass || !handover.HasBegun))
+            if (_handover is { } handover && (isTick || !handover.HasBegun))
                 messages = ContinueHandover(handover);
             if (_leases is { } leases)
             {
                 if (HasClock)
                     leases.UseClock();
-                if (leases.Polls && (isPass || leases.LacksWallClocks))
+                if (leases.NeedsPolling && (isTick || leases.LacksWallClocks))
                     messages = Poll(leases);
                 if (leases.CompleteSweep())
                     HandleWaiting(leases);
-                confirms = !_isConfirming && _unconfirmed.Count > 0;
-                logs = !_isLogging && leases.HasWork;
-                _isConfirming |= confirms;
-                _isLogging |= logs;
+                shouldConfirm = !_isConfirming && _unconfirmed.Count > 0;
+                shouldLog = !_isLogging && leases.HasWork;
+                _isConfirming |= shouldConfirm;
+                _isLogging |= shouldLog;
             }
             stopped = !_isLogging && _handover is null or { IsSentOnce: true } ? _stopped : null;
         }
-        ended?.ForEach(static call => call.End(default));
-        messages?.ForEach(sent => _node.SendDatagram(sent.To, sent.Message.Encode()));
-        if (begun is { } term)
-            Run(LoadAsync(term));
-        if (confirms)
-            Run(ConfirmAsync());
-        if (logs)
-            Run(LogAsync());
+        abortedCalls?.ForEach(static call => call.Complete(default));
+        messages?.ForEach(outgoing => _node.SendDatagram(outgoing.To, outgoing.Message.Encode()));
+        if (newTerm is { } term)
+            ObserveFault(LoadAsync(term));
+        if (shouldConfirm)
+            ObserveFault(ConfirmAsync());
+        if (shouldLog)
+            ObserveFault(LogAsync());
         stopped?.TrySetResult();
     }
 
-    private void Run(Task work) => work.ContinueWith(
-        failed => Fault = failed.Exception!.GetBaseException(),
+    private void ObserveFault(Task work) => work.ContinueWith(
+        task => Fault = task.Exception!.GetBaseException(),
         default,
         TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously,
         TaskScheduler.Default);
@@ -241,11 +241,11 @@ internal sealed class LeaseKeeper
     // Returns the waiting requests, which must be sent again to the next leader.
     private List<LeaseCall> EndTerm()
     {
-        (List<LeaseCall> unlogged, LeaseEntry[] held) = _leases?.End() ?? ([], []);
-        List<LeaseCall> ended = [.. _waiting, .. _unconfirmed, .. unlogged];
-        _handover = held.Length > 0 ? new LeaseHandover(_term!.Value, held) : null;
-        (_leases, _missed, _waiting, _unconfirmed) = (null, [], [], []);
-        return ended;
+        (List<LeaseCall> unlogged, LeaseEntry[] toHandOver) = _leases?.EndTerm() ?? ([], []);
+        List<LeaseCall> abortedCalls = [.. _waiting, .. _unconfirmed, .. unlogged];
+        _handover = toHandOver.Length > 0 ? new LeaseHandover(_term!.Value, toHandOver) : null;
+        (_leases, _bufferedUpdates, _waiting, _unconfirmed) = (null, [], [], []);
+        return abortedCalls;
     }
 
     private List<(NodeId, ClockMessage)>? ContinueHandover(LeaseHandover handover)
@@ -254,7 +254,7 @@ internal sealed class LeaseKeeper
         if (handover.IsDone || status.StopReason is not null || status.Raft.Term.Value > handover.NextTerm)
             _handover = null;
         else if (status.Raft.Term.Value == handover.NextTerm && status.Raft.Leader is var leader && leader != NodeId.None)
-            return handover.Next(_time.Now()).ConvertAll(message => (leader, message));
+            return handover.NextDatagrams(_time.Now()).ConvertAll(message => (leader, message));
         return null;
     }
 
@@ -280,12 +280,12 @@ internal sealed class LeaseKeeper
                     return;
                 ClockRecord last = ObserveClock();
                 LeaderLeases leases = new(_time, stored, last.Reading, _estimate.Offset, HasClock);
-                _missed.ForEach(apply => apply(leases));
-                (_leases, _missed) = (leases, []);
+                _bufferedUpdates.ForEach(apply => apply(leases));
+                (_leases, _bufferedUpdates) = (leases, []);
                 HandleWaiting(leases);
             }
         }
-        catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
+        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             // The next pass tries again, if this member still leads.
             lock (_lock)
@@ -301,7 +301,7 @@ internal sealed class LeaseKeeper
         _waiting = [];
         foreach (LeaseCall call in waiting)
         {
-            if (!call.IsOver)
+            if (!call.IsFinished)
                 Handle(call, leases);
         }
     }
@@ -311,7 +311,7 @@ internal sealed class LeaseKeeper
     {
         if (leases.MustWait(call.Id))
             _waiting.Add(call);
-        else if (!call.KeepsAlive || leases.TryRenew(call))
+        else if (!call.IsKeepAlive || leases.TryRenew(call))
             _unconfirmed.Add(call);
     }
 
@@ -331,23 +331,23 @@ internal sealed class LeaseKeeper
                     return;
                 }
             }
-            bool isConfirmed = await IsConfirmedAsync().InPlace();
-            Answer(calls, isConfirmed ? term : null);
+            bool isConfirmed = await ConfirmLeaderAsync().InPlace();
+            Respond(calls, isConfirmed ? term : null);
         }
     }
 
     // A read barrier also succeeds under another leader, so it confirms the calls only if this member still leads in the same term.
-    private void Answer(List<LeaseCall> calls, Term? term)
+    private void Respond(List<LeaseCall> calls, Term? term)
     {
-        LeaseAnswer[] answers = new LeaseAnswer[calls.Count];
+        LeaderLeaseResponse[] responses = new LeaderLeaseResponse[calls.Count];
         lock (_lock)
         {
-            LeaderLeases? leases = term is not null && term == _term && term == LeadsIn() ? _leases : null;
-            for (int i = 0; i < answers.Length && leases is not null; i++)
-                answers[i] = leases.Describe(calls[i].Id);
+            LeaderLeases? leases = term is not null && term == _term && term == LeadingTerm() ? _leases : null;
+            for (int i = 0; i < responses.Length && leases is not null; i++)
+                responses[i] = leases.Describe(calls[i].Id);
         }
-        for (int i = 0; i < answers.Length; i++)
-            calls[i].End(answers[i]);
+        for (int i = 0; i < responses.Length; i++)
+            calls[i].Complete(responses[i]);
     }
 
     private async Task LogAsync()
@@ -357,14 +357,14 @@ internal sealed class LeaseKeeper
             bool isApplied = await TryLogAsync(term, batch).InPlace();
             lock (_lock)
             {
-                Expired += isApplied ? batch.Expiring.Count : 0;
+                ExpiredCount += isApplied ? batch.Expiring.Count : 0;
                 if (leases == _leases)
                 {
                     leases.Complete(batch, isApplied);
                     HandleWaiting(leases);
                 }
             }
-            Answer(batch.Calls, isApplied ? term : null);
+            Respond(batch.Calls, isApplied ? term : null);
             Advance();
         }
         Advance();
@@ -375,7 +375,7 @@ internal sealed class LeaseKeeper
         lock (_lock)
         {
             _isLogging = _leases is { HasWork: true };
-            return _isLogging ? (_term!.Value, _leases!, _leases!.Collect(_readingsMax)) : null;
+            return _isLogging ? (_term!.Value, _leases!, _leases!.CollectBatch(_readingsMax)) : null;
         }
     }
 
@@ -383,15 +383,15 @@ internal sealed class LeaseKeeper
     {
         BackgroundTrace.Suppress();
         if (batch.IsEmpty)
-            return batch.Calls.Count == 0 || await IsConfirmedAsync().InPlace();
+            return batch.Calls.Count == 0 || await ConfirmLeaderAsync().InPlace();
         try
         {
             if (batch.Unused.Count > 0)
                 _reader.Read(view => batch.Unused.RemoveAll(reading => view.HasKeysOfLease(reading.Id)));
             ReadLeasesCommand command = new(term.Value, [.. batch.Readings, .. batch.Unused], batch.Clock);
-            return (await _proposer.TellAsync(command).InPlace()).Status == StoreStatus.Applied;
+            return (await _proposer.ProposeOnceAsync(command).InPlace()).Status == StoreStatus.Applied;
         }
-        catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
+        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             return false;
         }

@@ -15,57 +15,57 @@ internal static class LeaseMessage
     public const int LeasesMax = 2048;
 
     private const byte Version = 1;
-    private const byte QuestionKind = 1;
-    private const byte AnswerKind = 2;
+    private const byte RequestKind = 1;
+    private const byte ResponseKind = 2;
 
-    public static ReadOnlyMemory<byte> Question(long number, IReadOnlyList<LeaseCall> calls) => WireWriter.Write(writer =>
+    public static ReadOnlyMemory<byte> EncodeRequest(long requestId, IReadOnlyList<LeaseCall> calls) => FieldWriter.Write(writer =>
     {
-        Begin(writer, QuestionKind, number, calls.Count);
+        WriteHeader(writer, RequestKind, requestId, calls.Count);
         foreach (LeaseCall call in calls)
         {
             writer.Fixed(call.Id);
-            writer.Flag(call.KeepsAlive);
+            writer.Flag(call.IsKeepAlive);
         }
     });
 
-    public static ReadOnlyMemory<byte> Answer(long number, IReadOnlyList<LeaseAnswer> answers) => WireWriter.Write(writer =>
+    public static ReadOnlyMemory<byte> EncodeResponse(long requestId, IReadOnlyList<LeaderLeaseResponse> responses) => FieldWriter.Write(writer =>
     {
-        Begin(writer, AnswerKind, number, answers.Count);
-        foreach (LeaseAnswer answer in answers)
+        WriteHeader(writer, ResponseKind, requestId, responses.Count);
+        foreach (LeaderLeaseResponse response in responses)
         {
-            writer.Byte((byte)answer.Verdict);
-            writer.Varint(answer.TimeToLive);
-            writer.Varint(answer.Remaining);
+            writer.Byte((byte)response.Outcome);
+            writer.Varint(response.TimeToLive);
+            writer.Varint(response.Remaining);
         }
     });
 
     /// <summary>Decodes a request or a response. Both lists are null for any other datagram.</summary>
-    public static (long Number, List<(long Id, bool KeepsAlive)>? Asked, List<LeaseAnswer>? Answers) Read(ReadOnlyMemory<byte> datagram)
+    public static (long Number, List<(long Id, bool KeepsAlive)>? Requested, List<LeaderLeaseResponse>? Responses) Read(ReadOnlyMemory<byte> datagram)
     {
-        WireReader reader = new(datagram);
-        bool isKnown = reader.Byte() == Version;
+        FieldReader reader = new(datagram);
+        bool isKnownVersion = reader.Byte() == Version;
         byte kind = reader.Byte();
-        long number = reader.Fixed();
+        long requestId = reader.Fixed();
         int count = reader.Count(LeasesMax);
-        List<(long, bool)> asked = [];
-        List<LeaseAnswer> answers = [];
+        List<(long, bool)> requests = [];
+        List<LeaderLeaseResponse> responses = [];
         for (int i = 0; i < count && !reader.Failed; i++)
         {
-            if (kind == QuestionKind)
-                asked.Add((reader.Fixed(), reader.Flag()));
+            if (kind == RequestKind)
+                requests.Add((reader.Fixed(), reader.Flag()));
             else
-                answers.Add(new LeaseAnswer((LeaseVerdict)reader.Byte(), reader.Varint(long.MaxValue), reader.Varint(long.MaxValue)));
+                responses.Add(new LeaderLeaseResponse((LeaseOutcome)reader.Byte(), reader.Varint(long.MaxValue), reader.Varint(long.MaxValue)));
         }
-        if (!isKnown || !reader.Complete || kind is not (QuestionKind or AnswerKind))
+        if (!isKnownVersion || !reader.Complete || kind is not (RequestKind or ResponseKind))
             return default;
-        return kind == QuestionKind ? (number, asked, null) : (number, null, answers);
+        return kind == RequestKind ? (requestId, requests, null) : (requestId, null, responses);
     }
 
-    private static void Begin(WireWriter writer, byte kind, long number, int count)
+    private static void WriteHeader(FieldWriter writer, byte kind, long requestId, int count)
     {
         writer.Byte(Version);
         writer.Byte(kind);
-        writer.Fixed(number);
+        writer.Fixed(requestId);
         writer.Varint(count);
     }
 }

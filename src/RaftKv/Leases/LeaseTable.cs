@@ -7,7 +7,7 @@ namespace RaftKv.Leases;
 /// <remarks>It is not thread-safe. The keeper's lock guards it.</remarks>
 internal sealed class LeaseTable
 {
-    private const int OutdatedPlacesMin = 1024;
+    private const int OutdatedItemsMin = 1024;
 
     // A renewal leaves the lease's item in its priority queue. The lease is rescheduled when that item is due.
     private readonly Dictionary<long, LeaseEntry> _leases = [];
@@ -17,7 +17,7 @@ internal sealed class LeaseTable
     public int Count => _leases.Count;
 
     /// <summary>How many leases have a logged deadline, and so depend on the cluster's clock.</summary>
-    public int WithDeadline { get; private set; }
+    public int LoggedDeadlineCount { get; private set; }
 
     public IEnumerable<LeaseEntry> Entries => _leases.Values;
 
@@ -32,48 +32,48 @@ internal sealed class LeaseTable
         HasClock = true;
         foreach (LeaseEntry entry in Entries)
         {
-            entry.IsStale |= entry.Recorded != LeaseEntry.Held;
+            entry.NeedsLogging |= entry.LoggedDeadline != LeaseEntry.NoDeadline;
             Schedule(entry);
         }
     }
 
     /// <summary>Applies a change from the state machine. A change that the table already has is ignored.</summary>
-    public void Take(in LeaseChange change, ClockTime now, ClockTime clock, bool isInherited)
+    public void Apply(in LeaseChange change, ClockTime now, ClockTime clock, bool isInherited)
     {
-        LeaseEntry? known = Find(change.Id);
-        if (change.Record is { } record && known?.Grant == record.Grant)
+        LeaseEntry? existing = Find(change.Id);
+        if (change.Record is { } record && existing?.GrantIndex == record.GrantIndex)
             return;
-        if (known is not null)
+        if (existing is not null)
         {
-            SetRecorded(known, LeaseEntry.Held);
-            known.QueuedAt = null;
+            SetLoggedDeadline(existing, LeaseEntry.NoDeadline);
+            existing.QueuedAt = null;
             _leases.Remove(change.Id);
         }
         if (change.Record is { } granted)
         {
-            LeaseEntry entry = new(change.Id, granted, now.For(change.Id), clock.For(change.Id)) { IsInherited = isInherited };
+            LeaseEntry entry = new(change.Id, granted, now.ForLease(change.Id), clock.ForLease(change.Id)) { IsInherited = isInherited };
             _leases.Add(change.Id, entry);
-            WithDeadline += entry.Recorded == LeaseEntry.Held ? 0 : 1;
+            LoggedDeadlineCount += entry.LoggedDeadline == LeaseEntry.NoDeadline ? 0 : 1;
             Schedule(entry);
         }
     }
 
-    public void SetRecorded(LeaseEntry entry, long recorded)
+    public void SetLoggedDeadline(LeaseEntry entry, long deadline)
     {
-        WithDeadline += (recorded == LeaseEntry.Held ? 0 : 1) - (entry.Recorded == LeaseEntry.Held ? 0 : 1);
-        entry.Recorded = recorded;
+        LoggedDeadlineCount += (deadline == LeaseEntry.NoDeadline ? 0 : 1) - (entry.LoggedDeadline == LeaseEntry.NoDeadline ? 0 : 1);
+        entry.LoggedDeadline = deadline;
     }
 
     /// <summary>Queues a lease for the time at which it is due, unless it is already queued for an earlier time.</summary>
     public void Schedule(LeaseEntry entry, long notBefore = long.MinValue)
     {
-        long at = Math.Max(notBefore, entry.Due(HasClock));
-        if (entry.QueuedAt <= at)
+        long dueAt = Math.Max(notBefore, entry.NextActionAt(HasClock));
+        if (entry.QueuedAt <= dueAt)
             return;
-        entry.QueuedAt = at;
+        entry.QueuedAt = dueAt;
         PriorityQueue<LeaseEntry, long> queue = entry.CountsDowntime ? _byTotalTime : _byRunningTime;
-        queue.Enqueue(entry, at);
-        if (queue.Count > (2 * Count) + OutdatedPlacesMin)
+        queue.Enqueue(entry, dueAt);
+        if (queue.Count > (2 * Count) + OutdatedItemsMin)
             DropOutdated(queue);
     }
 
@@ -93,9 +93,9 @@ internal sealed class LeaseTable
 
     private static bool IsDue(PriorityQueue<LeaseEntry, long> queue, long now)
     {
-        while (queue.TryPeek(out LeaseEntry? entry, out long at) && at <= now)
+        while (queue.TryPeek(out LeaseEntry? entry, out long dueAt) && dueAt <= now)
         {
-            if (entry.QueuedAt == at)
+            if (entry.QueuedAt == dueAt)
                 return true;
             queue.Dequeue();
         }
@@ -104,7 +104,7 @@ internal sealed class LeaseTable
 
     private static void DropOutdated(PriorityQueue<LeaseEntry, long> queue)
     {
-        (LeaseEntry, long)[] current = [.. queue.UnorderedItems.Where(static place => place.Element.QueuedAt == place.Priority).Distinct()];
+        (LeaseEntry, long)[] current = [.. queue.UnorderedItems.Where(static item => item.Element.QueuedAt == item.Priority).Distinct()];
         queue.Clear();
         queue.EnqueueRange(current);
     }

@@ -7,14 +7,14 @@ namespace RaftKv.Leases;
 /// starved, because holders cannot renew then. Not thread-safe: the keeper's lock guards it.
 /// </summary>
 /// <param name="time">The clock.</param>
-/// <param name="real">
+/// <param name="systemClock">
 /// The machine's clock, if <paramref name="time"/> is the application's. A step of the application's clock alone is not a pause, and counts in full.
 /// </param>
 /// <param name="hasLeader">Whether this member knows a leader.</param>
-internal sealed class LeaseTime(TimeProvider time, TimeProvider? real, Func<bool> hasLeader)
+internal sealed class LeaseTime(TimeProvider time, TimeProvider? systemClock, Func<bool> hasLeader)
 {
     /// <summary>The interval between the keeper's passes, in milliseconds.</summary>
-    public const int PassMillis = 200;
+    public const int TickMillis = 200;
 
     // Every pass reads the clock, so a longer step means that the process was paused.
     private const long StepMillisMax = 500;
@@ -23,12 +23,12 @@ internal sealed class LeaseTime(TimeProvider time, TimeProvider? real, Func<bool
     private const long SkewMillisMax = 50;
 
     private readonly long _start = time.GetTimestamp();
-    private long _reallyReadAt = real?.GetTimestamp() ?? 0;
+    private long _systemReadAt = systemClock?.GetTimestamp() ?? 0;
     private ClockTime _now;
-    private int _passesToWait;
+    private int _ticksToWait;
 
     /// <summary>False just after a pause, so that the renewals that arrived meanwhile are handled before any lease expires.</summary>
-    public bool MayExpire => _passesToWait == 0;
+    public bool MayExpire => _ticksToWait == 0;
 
     /// <summary>The wall clock, in milliseconds since 1970.</summary>
     public long WallMillis => Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds());
@@ -43,23 +43,23 @@ internal sealed class LeaseTime(TimeProvider time, TimeProvider? real, Func<bool
             return _now;
         bool wasPaused = !wasAdvanced && step > StepMillisMax;
         // Do not extend a wait that is running, so that a process that is late for every pass still expires leases at every second pass.
-        if (wasPaused && _passesToWait == 0)
-            _passesToWait = 2;
+        if (wasPaused && _ticksToWait == 0)
+            _ticksToWait = 2;
         return _now += new ClockTime(!hasLeader() ? 0 : wasPaused ? StepMillisMax : step, step);
     }
 
     /// <summary>Counts a pass of the keeper.</summary>
-    public void Pass()
+    public void Tick()
     {
         Now();
-        _passesToWait = Math.Max(0, _passesToWait - 1);
+        _ticksToWait = Math.Max(0, _ticksToWait - 1);
     }
 
     private bool WasAdvanced(long step)
     {
-        if (real is null)
+        if (systemClock is null)
             return false;
-        (long before, _reallyReadAt) = (_reallyReadAt, real.GetTimestamp());
-        return Math.Abs(step - real.GetElapsedTime(before, _reallyReadAt).TotalMilliseconds) > SkewMillisMax;
+        (long before, _systemReadAt) = (_systemReadAt, systemClock.GetTimestamp());
+        return Math.Abs(step - systemClock.GetElapsedTime(before, _systemReadAt).TotalMilliseconds) > SkewMillisMax;
     }
 }

@@ -2,28 +2,28 @@ namespace RaftKv.Leases;
 
 /// <summary>A request of a caller in this process. It is repeated until it has a response, or its deadline has passed.</summary>
 /// <param name="id">The lease.</param>
-/// <param name="keepsAlive">Whether to renew it.</param>
+/// <param name="isKeepAlive">Whether to renew it.</param>
 /// <param name="deadline">Timestamp of the node's clock.</param>
-/// <param name="waiting">Decides where the caller continues.</param>
-/// <param name="askAgain">Called when the request must be sent again.</param>
+/// <param name="taskOptions">Decides where the caller continues.</param>
+/// <param name="retry">Called when the request must be sent again.</param>
 internal sealed class LocalLeaseCall(
-    long id, bool keepsAlive, long deadline, TaskCreationOptions waiting, Action<LocalLeaseCall> askAgain) : LeaseCall(id, keepsAlive)
+    long id, bool isKeepAlive, long deadline, TaskCreationOptions taskOptions, Action<LocalLeaseCall> retry) : LeaseCall(id, isKeepAlive)
 {
-    private readonly TaskCompletionSource<LeaseAnswer> _answer = new(waiting);
+    private readonly TaskCompletionSource<LeaderLeaseResponse> _response = new(taskOptions);
 
-    public Task<LeaseAnswer> Answer => _answer.Task;
+    public Task<LeaderLeaseResponse> Response => _response.Task;
 
     public long Deadline => deadline;
 
-    public override bool IsOver => _answer.Task.IsCompleted;
+    public override bool IsFinished => _response.Task.IsCompleted;
 
-    public override void End(in LeaseAnswer answer)
+    public override void Complete(in LeaderLeaseResponse response)
     {
-        if (answer.Verdict == LeaseVerdict.AskAgain)
-            askAgain(this);
+        if (response.Outcome == LeaseOutcome.Retry)
+            retry(this);
         else
-            _answer.TrySetResult(answer);
+            _response.TrySetResult(response);
     }
 
-    public void Fail(Exception reason) => _answer.TrySetException(reason);
+    public void Fail(Exception reason) => _response.TrySetException(reason);
 }

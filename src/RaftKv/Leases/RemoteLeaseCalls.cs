@@ -3,34 +3,34 @@ namespace RaftKv.Leases;
 /// <summary>Requests that another member forwarded in one datagram. They get one response.</summary>
 internal sealed class RemoteLeaseCalls
 {
-    private readonly LeaseAnswer[] _answers;
-    private readonly Action<IReadOnlyList<LeaseAnswer>> _reply;
-    private int _open;
+    private readonly LeaderLeaseResponse[] _responses;
+    private readonly Action<IReadOnlyList<LeaderLeaseResponse>> _reply;
+    private int _pendingCount;
 
-    public RemoteLeaseCalls(List<(long Id, bool KeepsAlive)> asked, Action<IReadOnlyList<LeaseAnswer>> reply)
+    public RemoteLeaseCalls(List<(long Id, bool KeepsAlive)> requests, Action<IReadOnlyList<LeaderLeaseResponse>> reply)
     {
-        _answers = new LeaseAnswer[asked.Count];
-        _open = asked.Count;
+        _responses = new LeaderLeaseResponse[requests.Count];
+        _pendingCount = requests.Count;
         _reply = reply;
-        Calls = [.. asked.Select((question, place) => new Call(this, place, question.Id, question.KeepsAlive))];
+        Calls = [.. requests.Select((request, index) => new Call(this, index, request.Id, request.KeepsAlive))];
     }
 
     public IReadOnlyList<LeaseCall> Calls { get; }
 
     /// <summary>Whether the sender has repeated the requests or given up.</summary>
-    public bool IsOver { get; set; }
+    public bool IsFinished { get; set; }
 
-    private void End(int place, in LeaseAnswer answer)
+    private void Complete(int index, in LeaderLeaseResponse response)
     {
-        _answers[place] = answer;
-        if (Interlocked.Decrement(ref _open) == 0)
-            _reply(_answers);
+        _responses[index] = response;
+        if (Interlocked.Decrement(ref _pendingCount) == 0)
+            _reply(_responses);
     }
 
-    private sealed class Call(RemoteLeaseCalls all, int place, long id, bool keepsAlive) : LeaseCall(id, keepsAlive)
+    private sealed class Call(RemoteLeaseCalls batch, int index, long id, bool isKeepAlive) : LeaseCall(id, isKeepAlive)
     {
-        public override bool IsOver => all.IsOver;
+        public override bool IsFinished => batch.IsFinished;
 
-        public override void End(in LeaseAnswer answer) => all.End(place, answer);
+        public override void Complete(in LeaderLeaseResponse response) => batch.Complete(index, response);
     }
 }

@@ -12,8 +12,8 @@ namespace RaftKv.Leases;
 /// </remarks>
 /// <param name="leases">The cluster's leases.</param>
 /// <param name="time">The writer's clock.</param>
-/// <param name="draw">Generates random numbers for lease IDs. A simulation passes its own.</param>
-internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>? draw = null)
+/// <param name="nextRandom">Generates random numbers for lease IDs. A simulation passes its own.</param>
+internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>? nextRandom = null)
 {
     // A key expires at most three steps late. That must leave room for other delays within the documented limit: 3 s plus 1% of its time to live.
     private const long StepMillisBase = 400;
@@ -27,7 +27,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
     private readonly Lock _lock = new();
 
     // The current shared lease for each rounded time to live.
-    private readonly Dictionary<long, Shared> _current = [];
+    private readonly Dictionary<long, SharedLease> _current = [];
     private int _pruneCount = PruneCountMin;
 
     /// <summary>A step is at most 400 ms plus the time to live divided by this. Fewer steps need fewer leases, but keys expire later.</summary>
@@ -38,10 +38,10 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
 
     /// <summary>Returns a lease that lasts at least the given time from now, as long as this process's clock runs at the cluster's rate.</summary>
     /// <param name="put">The key and its time.</param>
-    /// <param name="isNew">Whether the last lease for that time was found to be gone.</param>
+    /// <param name="forceNew">Whether the last lease for that time was found to be gone.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public async ValueTask<long> TakeAsync(ExpiringPut put, bool isNew, CancellationToken cancellationToken) =>
-        (await Take(put, isNew).Grant.WaitAsync(cancellationToken).InPlace()).Id;
+    public async ValueTask<long> TakeAsync(ExpiringPut put, bool forceNew, CancellationToken cancellationToken) =>
+        (await Take(put, forceNew).Grant.WaitAsync(cancellationToken).InPlace()).Id;
 
     /// <summary>Runs a write whose puts have times to live.</summary>
     /// <param name="puts">Each put that has a time to live.</param>
@@ -50,12 +50,12 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
     public async ValueTask<T> WriteAsync<T>(
         IReadOnlyList<ExpiringPut> puts, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken)
     {
-        CallDeadline deadline = CallTimeout?.Begin() ?? default;
+        StoreCallDeadline deadline = CallTimeout?.Begin() ?? default;
         for (int attempt = 1; ; attempt++)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            Shared[] taken = [.. puts.Select(put => Take(put, isNew: false))];
-            long[] ids = await deadline.Limit(UntilGrantedAsync(taken, cancellationToken), WriteOutcome.NotApplied).InPlace();
+            SharedLease[] assigned = [.. puts.Select(put => Take(put, forceNew: false))];
+            long[] ids = await deadline.Limit(WaitForGrantsAsync(assigned, cancellationToken), WriteOutcome.NotApplied).InPlace();
             try
             {
                 T result = await deadline.Limit(write(ids), WriteOutcome.Unknown).InPlace();
@@ -67,44 +67,44 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
                 await RenewAsync(ids, deadline, cancellationToken).InPlace();
                 throw;
             }
-            catch (RaftKvException gone) when (gone is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
+            catch (RaftKvException notFound) when (notFound is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
             {
                 // If all shared leases still exist, the missing lease is one that the caller specified.
                 if (await RenewAsync(ids, deadline, cancellationToken).InPlace())
                     throw;
                 if (attempt == AttemptsMax)
-                    throw TooSlow(gone);
+                    throw TimeoutError(notFound);
             }
             catch (RaftKvException denied) when (denied is { Error: RaftKvError.AccessDenied, Outcome: WriteOutcome.NotApplied })
             {
                 // Retry with new leases. A put needs permissions for all keys of its lease, and the user may have lost access to one of them.
-                if (!ForgetIfUsedByOthers(taken) || attempt == AttemptsMax)
+                if (!ForgetIfUsedByOthers(assigned) || attempt == AttemptsMax)
                     throw;
             }
         }
     }
 
-    private static RaftKvException TooSlow(RaftKvException gone) => new(
+    private static RaftKvException TimeoutError(RaftKvException notFound) => new(
         $"Nothing was written, because each of {AttemptsMax} attempts took longer than the write's TimeToLive or one minute. Try again, "
         + "or use a longer TimeToLive.",
-        WriteOutcome.NotApplied, inner: gone)
+        WriteOutcome.NotApplied, inner: notFound)
     {
         Error = RaftKvError.Timeout,
     };
 
-    private Shared Take(ExpiringPut put, bool isNew)
+    private SharedLease Take(ExpiringPut put, bool forceNew)
     {
         long millis = (long)Math.Ceiling(put.TimeToLive.TotalMilliseconds);
         long step = 1L << BitOperations.Log2((ulong)(StepMillisBase + (millis / StepsPerTimeToLive)));
         long rounded = (millis + step - 1) / step * step;
         lock (_lock)
         {
-            if (isNew || !_current.TryGetValue(rounded, out Shared? shared) || shared.Grant.IsFaulted || shared.Keys.Count == KeysPerLeaseMax
+            if (forceNew || !_current.TryGetValue(rounded, out SharedLease? shared) || shared.Grant.IsFaulted || shared.Keys.Count == KeysPerLeaseMax
                 || IsClosed(shared))
             {
                 Prune();
-                TimeSpan length = TimeSpan.FromMilliseconds(Math.Min(rounded + step, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
-                _current[rounded] = shared = new Shared(time.GetTimestamp(), TimeSpan.FromMilliseconds(step), GrantAsync(length));
+                TimeSpan timeToLive = TimeSpan.FromMilliseconds(Math.Min(rounded + step, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
+                _current[rounded] = shared = new SharedLease(time.GetTimestamp(), TimeSpan.FromMilliseconds(step), GrantAsync(timeToLive));
             }
             shared.Keys.Add(put.KeyHash);
             shared.Puts++;
@@ -112,7 +112,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
         }
     }
 
-    private bool IsClosed(Shared shared) => time.GetElapsedTime(shared.SentAt) >= shared.Step;
+    private bool IsClosed(SharedLease shared) => time.GetElapsedTime(shared.SentAt) >= shared.Step;
 
     private void Prune()
     {
@@ -123,29 +123,29 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
         _pruneCount = Math.Max(PruneCountMin, 2 * _current.Count);
     }
 
-    private async Task<LeaseGrant> GrantAsync(TimeSpan length)
+    private async Task<LeaseGrant> GrantAsync(TimeSpan timeToLive)
     {
         for (int attempt = 1; ; attempt++)
         {
             try
             {
-                long random = draw?.Invoke() ?? Scheduler.Of(time).NextRandom();
-                return await leases.GrantAsync(length, ExpiryLeaseIds.Inside(random)).InPlace();
+                long random = nextRandom?.Invoke() ?? Scheduler.Of(time).NextRandom();
+                return await leases.GrantAsync(timeToLive, ExpiryLeaseIds.MapIntoRange(random)).InPlace();
             }
-            catch (RaftKvException taken) when (taken.Error == RaftKvError.LeaseTaken && attempt < AttemptsMax)
+            catch (RaftKvException duplicate) when (duplicate.Error == RaftKvError.LeaseTaken && attempt < AttemptsMax)
             {
                 // The random ID is in use. Retry with a new one.
             }
         }
     }
 
-    private bool ForgetIfUsedByOthers(Shared[] taken)
+    private bool ForgetIfUsedByOthers(SharedLease[] assigned)
     {
         lock (_lock)
         {
-            foreach (Shared shared in taken)
+            foreach (SharedLease shared in assigned)
                 shared.Puts--;
-            long[] used = [.. taken.Where(static shared => shared.Puts > 0).Select(static shared => shared.Id)];
+            long[] used = [.. assigned.Where(static shared => shared.Puts > 0).Select(static shared => shared.Id)];
             foreach (long id in used)
                 Forget(id);
             return used.Length > 0;
@@ -158,34 +158,34 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
             _current.Remove(rounded);
     }
 
-    private static async ValueTask<long[]> UntilGrantedAsync(Shared[] taken, CancellationToken cancellationToken)
+    private static async ValueTask<long[]> WaitForGrantsAsync(SharedLease[] assigned, CancellationToken cancellationToken)
     {
         try
         {
-            Task<LeaseGrant[]> grants = Task.WhenAll(Array.ConvertAll(taken, static shared => shared.Grant));
+            Task<LeaseGrant[]> grants = Task.WhenAll(Array.ConvertAll(assigned, static shared => shared.Grant));
             return Array.ConvertAll(await grants.WaitAsync(cancellationToken).InPlace(), static grant => grant.Id);
         }
-        catch (RaftKvException failed) when (failed.Outcome != WriteOutcome.NotApplied)
+        catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)
         {
             // Report NotApplied. The failure's outcome describes the lease grant, and the caller's write has not been sent.
-            string message = $"Nothing was written, because no lease was granted for the TimeToLive ({failed.Error}). Try again.";
-            throw new RaftKvException(message, WriteOutcome.NotApplied, failed.LeaderHint, failed) { Error = failed.Error };
+            string message = $"Nothing was written, because no lease was granted for the TimeToLive ({failure.Error}). Try again.";
+            throw new RaftKvException(message, WriteOutcome.NotApplied, failure.LeaderHint, failure) { Error = failure.Error };
         }
     }
 
     // After a write, this restarts the time to live on the leader, regardless of the write's duration and the local clock. Returns whether all leases
     // were renewed.
-    private async ValueTask<bool> RenewAsync(long[] ids, CallDeadline deadline, CancellationToken cancellationToken) =>
+    private async ValueTask<bool> RenewAsync(long[] ids, StoreCallDeadline deadline, CancellationToken cancellationToken) =>
         !(await Task.WhenAll([.. ids.Distinct().Select(id => RenewAsync(id, deadline, cancellationToken))]).InPlace()).Contains(false);
 
-    private async Task<bool> RenewAsync(long id, CallDeadline deadline, CancellationToken cancellationToken)
+    private async Task<bool> RenewAsync(long id, StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
         try
         {
             await deadline.Limit(leases.KeepAliveAsync(id, cancellationToken), WriteOutcome.Unknown).InPlace();
             return true;
         }
-        catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
+        catch (RaftKvException notFound) when (notFound.Error == RaftKvError.LeaseNotFound)
         {
             lock (_lock)
                 Forget(id);
@@ -198,7 +198,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
         }
     }
 
-    private sealed record Shared(long SentAt, TimeSpan Step, Task<LeaseGrant> Grant)
+    private sealed record SharedLease(long SentAt, TimeSpan Step, Task<LeaseGrant> Grant)
     {
         public HashSet<int> Keys { get; } = [];
 

@@ -10,57 +10,58 @@ namespace RaftKv.Leases;
 /// <summary>The cluster's leases, as one member serves them.</summary>
 internal sealed class StoreLeases : ILeases, IDisposable
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(LeaseTime.PassMillis);
-    private static readonly TimeSpan CatchUpMax = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(LeaseTime.TickMillis);
+    private static readonly TimeSpan CatchUpTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly OpeningNode _node;
+    private readonly DeferredNode _node;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
     private readonly LeaseKeeper _keeper;
-    private readonly LeaseRoute _route;
-    private readonly ITimer _passes;
+    private readonly LeaseRouter _router;
+    private readonly ITimer _tickTimer;
 
     // Runs on the application's clock, if leases use that clock.
-    private readonly ITimer? _advances;
+    private readonly ITimer? _customClockTimer;
     private volatile bool _isClosed;
 
-    public StoreLeases(OpeningNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? given)
+    public StoreLeases(DeferredNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseTime)
     {
         (_node, _reader, _proposer) = (node, reader, proposer);
-        _keeper = new LeaseKeeper(node, machine, reader, proposer, given);
-        _route = new LeaseRoute(node, _keeper, node.CallTimeout.Length, machine.Waiting);
-        Gate = new ExpiryGate(node, reader, _route);
-        machine.LeasesChanged += _keeper.Changed;
-        machine.KeysDetached += _keeper.Detached;
-        _passes = node.Time.CreateTimer(static self => ((StoreLeases)self!).Pass(), this, Interval, Interval);
-        _advances = given?.CreateTimer(static self => ((StoreLeases)self!).CatchUp(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        _advances?.Change(Interval, Timeout.InfiniteTimeSpan);
+        _keeper = new LeaseKeeper(node, machine, reader, proposer, customLeaseTime);
+        _router = new LeaseRouter(node, _keeper, node.CallTimeout.Length, machine.WaiterOptions);
+        Gate = new ExpiryGate(node, reader, _router);
+        machine.LeasesChanged += _keeper.OnLeasesChanged;
+        machine.KeysDetached += _keeper.OnKeysDetached;
+        _tickTimer = node.Time.CreateTimer(static self => ((StoreLeases)self!).Tick(), this, Interval, Interval);
+        _customClockTimer = customLeaseTime?.CreateTimer(
+            static self => ((StoreLeases)self!).CatchUp(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _customClockTimer?.Change(Interval, Timeout.InfiniteTimeSpan);
     }
 
-    /// <inheritdoc cref="LeaseKeeper.Expired"/>
-    public long Expired => _keeper.Expired;
+    /// <inheritdoc cref="LeaseKeeper.ExpiredCount"/>
+    public long ExpiredCount => _keeper.ExpiredCount;
 
     public ExpiryGate Gate { get; }
 
     /// <summary>Handles a datagram from another member.</summary>
-    public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
+    public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
     {
         if (ClockMessage.Read(datagram) is { } message)
             _keeper.Receive(from, message);
         else
-            _route.Hear(from, datagram);
+            _router.Receive(from, datagram);
     }
 
     /// <summary>Starts to follow the cluster's clock as soon as the member is open, instead of at the next pass.</summary>
-    public void Start() => _keeper.Changed([]);
+    public void Start() => _keeper.OnLeasesChanged([]);
 
     /// <summary>Saves the times that only this member knows, before it stops. If that takes too long, leases last longer, as after a crash.</summary>
     public async Task SaveTimesAsync(TimeSpan timeout)
     {
         Task saved = _keeper.StopAsync();
         if (!saved.IsCompleted && timeout > TimeSpan.Zero)
-            await Task.WhenAny(saved.WaitAsync(timeout < StopMax ? timeout : StopMax, _node.Time)).InPlace();
+            await Task.WhenAny(saved.WaitAsync(timeout < StopTimeout ? timeout : StopTimeout, _node.Time)).InPlace();
     }
 
     public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
@@ -68,25 +69,26 @@ internal sealed class StoreLeases : ILeases, IDisposable
         long millis = MillisecondsOf(timeToLive);
         while (true)
         {
-            long lease = id == 0 ? ExpiryLeaseIds.Outside(_node.DrawNumber()) : id;
-            StoreResult result = await _proposer.AskAsync(new GrantLeaseCommand(lease, millis), cancellationToken).InPlace();
+            long lease = id == 0 ? ExpiryLeaseIds.MapOutsideRange(_node.DrawNumber()) : id;
+            StoreResult result = await _proposer.ProposeAsync(new GrantLeaseCommand(lease, millis), cancellationToken).InPlace();
             if (id == 0 && result.Status == StoreStatus.LeaseTaken)
                 continue;
-            StoreProposer.Accept(result);
-            if (_advances is not null)
-                await UntilCountedAsync(lease, cancellationToken).InPlace();
+            StoreProposer.EnsureApplied(result);
+            if (_customClockTimer is not null)
+                await WaitUntilTrackedAsync(lease, cancellationToken).InPlace();
             return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromMilliseconds(millis), Revision = result.Revision };
         }
     }
 
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
-        CallDeadline deadline = _node.CallTimeout.Begin();
-        await _proposer.RequireAsync(MachineFormat.Second, cancellationToken).InPlace();
-        LeaseAnswer answer = await deadline.Limit(_route.AskAsync(id, keepsAlive: true, cancellationToken), WriteOutcome.Unknown).InPlace();
-        if (answer.Verdict == LeaseVerdict.NotFound)
+        StoreCallDeadline deadline = _node.CallTimeout.Begin();
+        await _proposer.RequireFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
+        LeaderLeaseResponse response = await deadline.Limit(
+            _router.RequestAsync(id, isKeepAlive: true, cancellationToken), WriteOutcome.Unknown).InPlace();
+        if (response.Outcome == LeaseOutcome.NotFound)
             throw StoreProposer.LeaseNotFound(id);
-        return new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromMilliseconds(answer.TimeToLive) };
+        return new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromMilliseconds(response.TimeToLive) };
     }
 
     public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>
@@ -94,10 +96,11 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
-        CallDeadline deadline = _node.CallTimeout.Begin();
-        await _proposer.RequireAsync(MachineFormat.Second, cancellationToken).InPlace();
-        LeaseAnswer answer = await deadline.Limit(_route.AskAsync(id, keepsAlive: false, cancellationToken), WriteOutcome.NotApplied).InPlace();
-        if (answer.Verdict == LeaseVerdict.NotFound)
+        StoreCallDeadline deadline = _node.CallTimeout.Begin();
+        await _proposer.RequireFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
+        LeaderLeaseResponse response = await deadline.Limit(
+            _router.RequestAsync(id, isKeepAlive: false, cancellationToken), WriteOutcome.NotApplied).InPlace();
+        if (response.Outcome == LeaseOutcome.NotFound)
             return null;
         IReadOnlyList<ReadOnlyMemory<byte>> keys = [];
         if (withKeys)
@@ -108,8 +111,8 @@ internal sealed class StoreLeases : ILeases, IDisposable
         return new LeaseStatus
         {
             Id = id,
-            TimeToLive = TimeSpan.FromMilliseconds(answer.TimeToLive),
-            Remaining = TimeSpan.FromMilliseconds(answer.Remaining),
+            TimeToLive = TimeSpan.FromMilliseconds(response.TimeToLive),
+            Remaining = TimeSpan.FromMilliseconds(response.Remaining),
             Keys = keys,
         };
     }
@@ -124,31 +127,31 @@ internal sealed class StoreLeases : ILeases, IDisposable
     public void Close(Exception reason)
     {
         _isClosed = true;
-        _passes.Dispose();
-        _advances?.Dispose();
-        _route.Close(reason);
+        _tickTimer.Dispose();
+        _customClockTimer?.Dispose();
+        _router.Close(reason);
     }
 
     public void Dispose() => Close(new ObjectDisposedException(nameof(KeyValueStore)));
 
-    private void Pass()
+    private void Tick()
     {
-        _keeper.Pass();
-        _route.Tick();
-        Gate.Pass();
+        _keeper.Tick();
+        _router.Tick();
+        Gate.Tick();
     }
 
     // Waits for the expiries, so that they are visible when a test's call to advance the clock returns. The timer is set again each time, because a
     // fake clock would fire a periodic timer for every interval that it skips.
     private void CatchUp()
     {
-        _keeper.Pass();
+        _keeper.Tick();
         // A simulation has one thread, so its log cannot advance during this wait.
         if (Scheduler.Of(_node.Time) is ThreadScheduler)
-            SpinWait.SpinUntil(() => !_keeper.IsLogging || _isClosed, CatchUpMax);
+            SpinWait.SpinUntil(() => !_keeper.IsLogging || _isClosed, CatchUpTimeout);
         try
         {
-            _advances!.Change(Interval, Timeout.InfiniteTimeSpan);
+            _customClockTimer!.Change(Interval, Timeout.InfiniteTimeSpan);
         }
         catch (ObjectDisposedException) when (_isClosed)
         {
@@ -158,11 +161,11 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     // Waits until the leader tracks the lease. A new leader loads the leases shortly after its election, and would miss time that a test skips
     // earlier.
-    private async ValueTask UntilCountedAsync(long lease, CancellationToken cancellationToken)
+    private async ValueTask WaitUntilTrackedAsync(long lease, CancellationToken cancellationToken)
     {
         try
         {
-            await _route.AskAsync(lease, keepsAlive: false, cancellationToken).InPlace();
+            await _router.RequestAsync(lease, isKeepAlive: false, cancellationToken).InPlace();
         }
         catch (RaftKvException)
         {

@@ -22,7 +22,7 @@ internal sealed class UnusedLeases(LeaseTable table)
     /// <summary>Removes and returns a lease that is idle at a local total time. Returns null if there is none.</summary>
     public LeaseEntry? TakeIdle(long now)
     {
-        while (_byIdleTime.TryPeek(out long id, out long at) && at <= now)
+        while (_byIdleTime.TryPeek(out long id, out long idleAt) && idleAt <= now)
         {
             _queued.Remove(_byIdleTime.Dequeue());
             if (table.Find(id) is { } entry && IdleAt(entry) <= now)

@@ -18,14 +18,15 @@ internal sealed class WallClocks(ClockReading last, long offset)
     private const long AgreementMillisMax = 250;
 
     // For each member, an upper bound of how far its wall clock is ahead of the local total time, and when the sample was requested.
-    private readonly SortedDictionary<NodeId, (long Ahead, long AskedAt)> _samples = [];
+    private readonly SortedDictionary<NodeId, (long Ahead, long RequestedAt)> _samples = [];
 
     // Each member's first response in the term. Later ones are ignored, because this leader has measured the time since then itself.
-    private readonly Dictionary<NodeId, long> _firstAhead = [];
+    private readonly Dictionary<NodeId, long> _firstOffsets = [];
 
     // How far ahead each clock is according to the last reading in the log.
-    private Dictionary<NodeId, long> _loggedAhead =
-        last.WallClocks.DistinctBy(static clock => clock.Member).ToDictionary(one => one.Member, one => one.Millis - last.Time.Total + offset);
+    private Dictionary<NodeId, long> _loggedOffsets =
+        last.WallClocks.DistinctBy(static clock => clock.Member).ToDictionary(
+            clock => clock.Member, clock => clock.Millis - last.Time.Total + offset);
 
     // The voters at the term's first poll. They alone decide the downtime, because a membership change says nothing about the time before the term.
     private NodeId[] _initialVoters = [];
@@ -36,31 +37,32 @@ internal sealed class WallClocks(ClockReading last, long offset)
     public bool HasUnloggedChange { get; private set; }
 
     /// <summary>Whether a quorum has responded in this term.</summary>
-    public bool HasQuorum => Responses >= Quorum;
+    public bool HasQuorum => ResponseCount >= Quorum;
 
     /// <summary>Whether the voters that have not responded can no longer change <see cref="Downtime"/> much.</summary>
-    public bool IsDecided => Responses == _initialVoters.Length
-        || (Missed() is var missed && missed.Count >= Quorum && missed.Max() - Downtime <= AgreementMillisMax);
+    public bool IsDecided => ResponseCount == _initialVoters.Length
+        || (DowntimeByVoter() is var downtimes && downtimes.Count >= Quorum && downtimes.Max() - Downtime <= AgreementMillisMax);
 
     /// <summary>The time that the cluster's clock has missed, according to at least a quorum of the voters.</summary>
-    public long Downtime => Math.Max(0, Missed().OrderDescending().ElementAtOrDefault(Quorum - 1));
+    public long Downtime => Math.Max(0, DowntimeByVoter().OrderDescending().ElementAtOrDefault(Quorum - 1));
 
     private int Quorum => (_initialVoters.Length / 2) + 1;
 
-    private int Responses => _initialVoters.Count(_firstAhead.ContainsKey);
+    private int ResponseCount => _initialVoters.Count(_firstOffsets.ContainsKey);
 
     /// <summary>Records a wall clock that was read between two local total times, and drops the samples of former voters.</summary>
-    public void Add(NodeId member, long wallMillis, long askedAt, long now, NodeId[] voters)
+    public void Add(NodeId member, long wallMillis, long requestedAt, long now, NodeId[] voters)
     {
         if (_initialVoters.Length == 0)
             _initialVoters = voters;
-        _firstAhead.TryAdd(member, wallMillis - now);
-        if (!_samples.TryGetValue(member, out (long Ahead, long AskedAt) known) || (askedAt >= known.AskedAt && now - askedAt <= RoundTripMillisMax))
-            _samples[member] = (wallMillis - askedAt, askedAt);
+        _firstOffsets.TryAdd(member, wallMillis - now);
+        if (!_samples.TryGetValue(member, out (long Ahead, long RequestedAt) known)
+            || (requestedAt >= known.RequestedAt && now - requestedAt <= RoundTripMillisMax))
+            _samples[member] = (wallMillis - requestedAt, requestedAt);
         foreach (NodeId former in _samples.Keys.Except(voters).ToArray())
             _samples.Remove(former);
         HasUnloggedChange = _samples.Any(
-            sample => !_loggedAhead.TryGetValue(sample.Key, out long logged) || Math.Abs(sample.Value.Ahead - logged) > RoundTripMillisMax);
+            sample => !_loggedOffsets.TryGetValue(sample.Key, out long logged) || Math.Abs(sample.Value.Ahead - logged) > RoundTripMillisMax);
     }
 
     /// <summary>Drops the samples when polling stops, because the clocks may be set before they are needed again.</summary>
@@ -69,24 +71,25 @@ internal sealed class WallClocks(ClockReading last, long offset)
     /// <summary>Returns an upper bound of each sampled wall clock at a local total time, for a log entry.</summary>
     public List<(NodeId Member, long Millis)> TakeReadings(long now)
     {
-        (_loggedAhead, HasUnloggedChange) = (_samples.ToDictionary(static sample => sample.Key, static sample => sample.Value.Ahead), false);
+        (_loggedOffsets, HasUnloggedChange) = (_samples.ToDictionary(static sample => sample.Key, static sample => sample.Value.Ahead), false);
         return [.. _samples.Select(sample => (sample.Key, Math.Max(0, now + sample.Value.Ahead)))];
     }
 
     // The downtime that each voter reports.
-    private List<long> Missed()
+    private List<long> DowntimeByVoter()
     {
-        NodeId[] responded = [.. _initialVoters.Where(_firstAhead.ContainsKey)];
-        List<long> missed = [.. last.WallClocks.Where(clock => responded.Contains(clock.Member)).Select(clock => Since(clock.Member, clock.Millis))];
-        if (missed.Count == 0 || last.WallClocks.Count < Quorum)
-            return missed;
+        NodeId[] responded = [.. _initialVoters.Where(_firstOffsets.ContainsKey)];
+        List<long> downtimes =
+            [.. last.WallClocks.Where(clock => responded.Contains(clock.Member)).Select(clock => DowntimeSince(clock.Member, clock.Millis))];
+        if (downtimes.Count == 0 || last.WallClocks.Count < Quorum)
+            return downtimes;
         // A voter without a stored reading is compared with the highest stored one. That comparison includes the constant errors of both clocks, so
         // it may only confirm downtime that another voter has measured on its own clock.
-        (long highest, long measured) = (last.WallClocks.Max(static clock => clock.Millis), missed.Max());
+        (long highest, long measured) = (last.WallClocks.Max(static clock => clock.Millis), downtimes.Max());
         foreach (NodeId voter in responded.Except(last.WallClocks.Select(static clock => clock.Member)))
-            missed.Add(Math.Min(measured, Since(voter, highest)));
-        return missed;
+            downtimes.Add(Math.Min(measured, DowntimeSince(voter, highest)));
+        return downtimes;
     }
 
-    private long Since(NodeId voter, long wallMillis) => last.Time.Total + (_firstAhead[voter] - wallMillis) - offset;
+    private long DowntimeSince(NodeId voter, long wallMillis) => last.Time.Total + (_firstOffsets[voter] - wallMillis) - offset;
 }

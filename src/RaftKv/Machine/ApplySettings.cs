@@ -7,10 +7,10 @@ internal sealed record ApplySettings
     /// Returns true once closing has timed out. The running batch is then abandoned: nobody waits for its responses, and the next start replays it
     /// from the log.
     /// </summary>
-    public Func<bool>? IsGivenUp { get; init; }
+    public Func<bool>? IsAbandoned { get; init; }
 
-    /// <inheritdoc cref="OperationRunner.AnswerBytesLeft"/>
-    public long AnswerBytesMax { get; init; } = long.MaxValue;
+    /// <inheritdoc cref="OperationRunner.ResponseBytesLeft"/>
+    public long ResponseBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>Records changes of leases and records for backups. Null if backups are off.</summary>
     public TableJournal? Journal { get; init; }

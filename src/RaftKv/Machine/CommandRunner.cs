@@ -20,28 +20,28 @@ internal sealed class CommandRunner
     private readonly TableJournal? _journal;
 
     // The rules that were last passed to the transaction.
-    private TransientValues[] _dropped = [];
+    private TransientValues[] _appliedDropRules = [];
 
     /// <param name="transaction">The batch.</param>
     /// <param name="sessions">The sessions at the start of the batch.</param>
     /// <param name="alarms">The active alarms at the start of the batch.</param>
-    /// <param name="goesOn">Called between the steps of long work. It throws to abandon the batch.</param>
-    /// <param name="answerBytesMax">How many bytes of large responses the batch may build.</param>
+    /// <param name="throwIfAborted">Called between the steps of long work. It throws to abandon the batch.</param>
+    /// <param name="responseBytesMax">How many bytes of large responses the batch may build.</param>
     /// <param name="journal">Records changes for backups. Null if backups are off.</param>
     public CommandRunner(
         MvccWriteTransaction transaction,
         SessionTable sessions,
         IReadOnlyList<StoreAlarm> alarms,
-        Action goesOn,
-        long answerBytesMax = long.MaxValue,
+        Action throwIfAborted,
+        long responseBytesMax = long.MaxValue,
         TableJournal? journal = null)
     {
         Alarms = new StoredAlarms(transaction, alarms);
         (_transaction, _sessions, _journal) = (transaction, sessions, journal);
-        Leases = new StoredLeases(transaction, goesOn);
+        Leases = new StoredLeases(transaction, throwIfAborted);
         _records = new StoredRecords(transaction);
-        StoreBatch batch = new(transaction, Leases, goesOn) { Journal = journal };
-        _operations = new OperationRunner(batch, batch) { AnswerBytesLeft = answerBytesMax };
+        StoreBatch batch = new(transaction, Leases, throwIfAborted) { Journal = journal };
+        _operations = new OperationRunner(batch, batch) { ResponseBytesLeft = responseBytesMax };
     }
 
     public StoredLeases Leases { get; }
@@ -49,13 +49,13 @@ internal sealed class CommandRunner
     public StoredAlarms Alarms { get; }
 
     /// <summary>The current rules for dropping old values. Null if they must be read from the store.</summary>
-    public TransientValues[]? Transient { get; set; }
+    public TransientValues[]? DropRules { get; set; }
 
     /// <summary>Whether a command of the batch may have changed a record.</summary>
     public bool TouchesRecords { get; private set; }
 
-    /// <inheritdoc cref="KeyValueStateMachine.ReserveEarnedBytes"/>
-    public long ReserveEarnedBytes { get; private set; }
+    /// <inheritdoc cref="KeyValueStateMachine.ReserveCreditBytes"/>
+    public long ReserveCreditBytes { get; private set; }
 
     /// <summary>The state of the erasure, if a command of the batch has changed it.</summary>
     public ErasureRecord? Erasure { get; private set; }
@@ -73,24 +73,24 @@ internal sealed class CommandRunner
     {
         _transaction.BeginCommand();
         _journal?.BeginCommand(entry.Position.Index.Value);
-        if (entry.Format >= MachineFormat.Fourth && (Transient ??= TransientRecords.Read(_transaction)) != _dropped)
-            _transaction.DropOldValues(_dropped = Transient);
+        if (entry.Format >= MachineFormat.Fourth && (DropRules ??= TransientRecords.Read(_transaction)) != _appliedDropRules)
+            _transaction.DropOldValues(_appliedDropRules = DropRules);
         if (TryPut(entry, out StoreResult put))
             return put;
         if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out SessionStamp stamp) != OperationStatus.Done)
             return _operations.Refuse(StoreStatus.Malformed, 0);
-        if (command is ChangeRecordsCommand or PlaceBlobsCommand or LoadCommand)
-            (TouchesRecords, Transient) = (true, null);
-        if (command is PlaceBlobsCommand or LoadCommand)
-            _journal?.Forget();
+        if (command is ChangeRecordsCommand or WriteBlobsCommand or LoadCommand)
+            (TouchesRecords, DropRules) = (true, null);
+        if (command is WriteBlobsCommand or LoadCommand)
+            _journal?.MarkGap();
         long revision = _transaction.Revision;
         Leases.Command = (entry.Position.Index.Value, entry.Format);
         int leaseChanges = Leases.Changes.Count;
-        StoreResult result = stamp.Session == 0 ? Run(command!, entry, isAwaited, isStamped: false) : RunOnce(command!, stamp, entry, isAwaited);
+        StoreResult result = stamp.Session == 0 ? Run(command!, entry, isAwaited, hasSession: false) : RunOnce(command!, stamp, entry, isAwaited);
         if (command!.Reserve == ReserveUse.Release && _transaction.Revision > revision)
-            ReserveEarnedBytes += HistoryPerReleasedByte * entry.Payload.Length;
+            ReserveCreditBytes += HistoryPerReleasedByte * entry.Payload.Length;
         for (; _journal is not null && leaseChanges < Leases.Changes.Count; leaseChanges++)
-            _journal.NoteLease(Leases.Changes[leaseChanges], _transaction.Revision);
+            _journal.AddLeaseChange(Leases.Changes[leaseChanges], _transaction.Revision);
         return result;
     }
 
@@ -108,7 +108,7 @@ internal sealed class CommandRunner
         if (stamp.Session != 0 && (session is null || stamp.Sequence <= session[stamp.Slot].Sequence))
             return false;
         long revision = _transaction.Put(key.Span, value.Span);
-        _journal?.NotePut(key.Span, value.Span, revision);
+        _journal?.AddPut(key.Span, value.Span, revision);
         result = _operations.Put();
         if (session is not null)
             _sessions.Set(session, stamp.Slot, SessionSlot.Of(stamp.Sequence, result), entry.Position.Index.Value, _transaction);
@@ -120,71 +120,71 @@ internal sealed class CommandRunner
         Session? session = _sessions.Find(stamp.Session);
         if (session is null && !stamp.IsNew)
             return _operations.Refuse(StoreStatus.SessionForgotten, 0);
-        session ??= _sessions.Begin(stamp.Session, _transaction);
+        session ??= _sessions.Create(stamp.Session, _transaction);
         SessionSlot last = session[stamp.Slot];
         if (stamp.Sequence < last.Sequence)
             return _operations.Refuse(StoreStatus.GivenUp, 0);
         if (stamp.Sequence == last.Sequence)
-            return last.Answer(_transaction.CompactedRevision);
-        long before = _transaction.Revision;
-        StoreResult result = Run(command, entry, isAwaited, isStamped: true);
+            return last.ToResult(_transaction.CompactedRevision);
+        long revisionBefore = _transaction.Revision;
+        StoreResult result = Run(command, entry, isAwaited, hasSession: true);
         bool keepsEffect = entry.Format >= MachineFormat.Fifth && command is OperationCommand;
-        SessionSlot slot = SessionSlot.Of(stamp.Sequence, result, keepsEffect ? _operations.EffectSince(before) : WriteEffect.Unknown);
+        SessionSlot slot = SessionSlot.Of(stamp.Sequence, result, keepsEffect ? _operations.EffectSince(revisionBefore) : WriteEffect.Unknown);
         _sessions.Set(session, stamp.Slot, slot, entry.Position.Index.Value, _transaction);
         return result;
     }
 
-    private StoreResult Run(StoreCommand command, in Command entry, bool isAwaited, bool isStamped) => command switch
+    private StoreResult Run(StoreCommand command, in Command entry, bool isAwaited, bool hasSession) => command switch
     {
-        _ when StoredAlarms.Rejecting(command, Alarms.Current) is { } kind => _operations.Refuse(StoreStatus.Alarmed, (long)kind),
+        _ when StoredAlarms.FindBlockingAlarm(command, Alarms.Current) is { } kind => _operations.Refuse(StoreStatus.Alarmed, (long)kind),
         CompactCommand compact => _transaction.Compact(compact.Revision) switch
         {
             RevisionStatus.Compacted => _operations.Refuse(StoreStatus.Compacted, compact.Revision),
             RevisionStatus.Future => _operations.Refuse(StoreStatus.FutureRevision, compact.Revision),
-            _ => _operations.Done(null),
+            _ => _operations.Success(null),
         },
         OperationCommand run
             when entry.Payload.Length <= MvccStore.KeyBytesMax || KeyLengths.AllWithin(run.Operation, MvccStore.KeyBytesMax) =>
-            _operations.Run(run.Operation, entry.Format, isAwaited, isStamped),
+            _operations.Run(run.Operation, entry.Format, isAwaited, hasSession),
         GrantLeaseCommand grant => Leases.TryGrant(grant.Lease, grant.TimeToLive, entry.Position.Index.Value)
-            ? _operations.Done(null)
+            ? _operations.Success(null)
             : _operations.Refuse(StoreStatus.LeaseTaken, grant.Lease),
-        RevokeLeaseCommand revoke => Leases.TryEnd(revoke.Lease)
-            ? _operations.Done(null)
+        RevokeLeaseCommand revoke => Leases.TryRevoke(revoke.Lease)
+            ? _operations.Success(null)
             : _operations.Refuse(StoreStatus.LeaseNotFound, revoke.Lease),
-        ReadLeasesCommand read => Take(read, entry),
-        ChangeRecordsCommand change => Take(change, entry.Position.Index.Value),
-        ChangeAlarmCommand change => Take(change),
-        PlaceBlobsCommand place => Take(place),
-        EraseCommand erase => Take(erase),
-        LoadCommand load => BackupLoader.Take(_transaction, Leases, load, entry.Position.Index.Value) is not StoreStatus.Applied and var refusal
+        ReadLeasesCommand read => Apply(read, entry),
+        ChangeRecordsCommand change => Apply(change, entry.Position.Index.Value),
+        ChangeAlarmCommand change => Apply(change),
+        WriteBlobsCommand write => Apply(write),
+        EraseCommand erase => Apply(erase),
+        LoadCommand load => BackupLoader.Apply(_transaction, Leases, load, entry.Position.Index.Value) is not StoreStatus.Applied and var refusal
             ? _operations.Refuse(refusal, 0)
-            : _operations.Done(null),
+            : _operations.Success(null),
         _ => _operations.Refuse(StoreStatus.Malformed, 0),
     };
 
-    private StoreResult Take(ChangeRecordsCommand change, long index)
+    private StoreResult Apply(ChangeRecordsCommand change, long index)
     {
         if (!_records.TryChange(change.Changes, index))
             return _operations.Refuse(StoreStatus.RecordChanged, 0);
-        _journal?.NoteRecords(change.Changes, _transaction.Revision);
-        return _operations.Done(null, number: index);
+        _journal?.AddRecordChanges(change.Changes, _transaction.Revision);
+        return _operations.Success(null, number: index);
     }
 
-    private StoreResult Take(PlaceBlobsCommand place)
+    private StoreResult Apply(WriteBlobsCommand write)
     {
-        foreach (PlacedBlob blob in place.Blobs)
+        foreach (BlobChange blob in write.Blobs)
         {
             if (blob.IsDeletion)
                 _transaction.DeleteBlob(blob.Name.Span);
             else
                 _transaction.PutBlob(blob.Name.Span, blob.Value.Span);
         }
-        Alarms.LookAgain();
-        return _operations.Done(null);
+        Alarms.Reload();
+        return _operations.Success(null);
     }
 
-    private StoreResult Take(EraseCommand erase)
+    private StoreResult Apply(EraseCommand erase)
     {
         if (erase.Revision > _transaction.Revision)
             return _operations.Refuse(StoreStatus.FutureRevision, erase.Revision);
@@ -194,7 +194,7 @@ internal sealed class CommandRunner
         {
             _transaction.SkipRevisions(1);
             ErasureCalledAt = erase.Member == 0 ? _transaction.Revision : ErasureCalledAt;
-            (Erasure = last with { Requested = _transaction.Revision }).Write(_transaction);
+            (Erasure = last with { RequestedRevision = _transaction.Revision }).Write(_transaction);
         }
         else if (erase.Step == ErasureStep.Erase && erase.Revision > last.Revision)
         {
@@ -208,20 +208,20 @@ internal sealed class CommandRunner
         {
             ErasureReport.Write(_transaction, erase);
         }
-        return _operations.Done(null);
+        return _operations.Success(null);
     }
 
-    private StoreResult Take(ChangeAlarmCommand change)
+    private StoreResult Apply(ChangeAlarmCommand change)
     {
         Alarms.Change(change);
-        return _operations.Done(null);
+        return _operations.Success(null);
     }
 
-    private StoreResult Take(ReadLeasesCommand read, in Command entry)
+    private StoreResult Apply(ReadLeasesCommand read, in Command entry)
     {
         if (read.Term != entry.Position.Term.Value)
             return _operations.Refuse(StoreStatus.OtherTerm, read.Term);
-        Leases.Take(read, entry.Position.Index.Value, _journal);
-        return _operations.Done(null);
+        Leases.ApplyReadings(read, entry.Position.Index.Value, _journal);
+        return _operations.Success(null);
     }
 }

@@ -13,13 +13,13 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
 {
     private const int HeaderBytes = 2 * sizeof(int);
 
-    private readonly WireWriter _writer = new();
+    private readonly FieldWriter _writer = new();
     private byte[] _frame = [];
-    private long _written;
-    private long _read;
+    private long _writeOffset;
+    private long _readOffset;
 
     /// <summary>The bytes that are written and not yet read.</summary>
-    public long UnreadBytes => Volatile.Read(ref _written) - _read;
+    public long UnreadBytes => Volatile.Read(ref _writeOffset) - _readOffset;
 
     public void Write(ReadOnlySpan<Command> commands)
     {
@@ -30,9 +30,9 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
         _writer.Begin(_frame, HeaderBytes);
         Encode(commands);
         BinaryPrimitives.WriteInt32LittleEndian(frame, length);
-        BinaryPrimitives.WriteUInt32LittleEndian(frame[sizeof(int)..], Crc32C.Compute((uint)_written + 1, frame[HeaderBytes..]));
-        file.Write(_written, frame);
-        Volatile.Write(ref _written, _written + frame.Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(frame[sizeof(int)..], Crc32C.Compute((uint)_writeOffset + 1, frame[HeaderBytes..]));
+        file.Write(_writeOffset, frame);
+        Volatile.Write(ref _writeOffset, _writeOffset + frame.Length);
     }
 
     /// <summary>Reads whole batches until they reach a size, or none is left.</summary>
@@ -41,20 +41,20 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
     {
         List<Command> commands = [];
         Span<byte> header = stackalloc byte[HeaderBytes];
-        for (long end = _read + Math.Min(bytesMax, UnreadBytes); _read < end;)
+        for (long end = _readOffset + Math.Min(bytesMax, UnreadBytes); _readOffset < end;)
         {
-            file.ReadExactly(_read, header);
+            file.ReadExactly(_readOffset, header);
             int length = BinaryPrimitives.ReadInt32LittleEndian(header);
             byte[] body = new byte[Math.Clamp(length, 0, Math.Max(0, UnreadBytes - HeaderBytes))];
-            file.ReadExactly(_read + HeaderBytes, body);
-            if (body.Length == 0 || Crc32C.Compute((uint)_read + 1, body) != BinaryPrimitives.ReadUInt32LittleEndian(header[sizeof(int)..]))
-                throw new StorageCorruptException(file.Name, _read, "the recorded commands are damaged");
-            for (WireReader reader = new(body); reader.Remaining > 0;)
+            file.ReadExactly(_readOffset + HeaderBytes, body);
+            if (body.Length == 0 || Crc32C.Compute((uint)_readOffset + 1, body) != BinaryPrimitives.ReadUInt32LittleEndian(header[sizeof(int)..]))
+                throw new StorageCorruptException(file.Name, _readOffset, "the recorded commands are damaged");
+            for (FieldReader reader = new(body); reader.Remaining > 0;)
             {
                 LogPosition position = new(new Term(reader.Varint(long.MaxValue)), new LogIndex(reader.Varint(long.MaxValue)));
                 commands.Add(new Command(position, reader.Bytes(), (int)reader.Varint(int.MaxValue)));
             }
-            _read += HeaderBytes + body.Length;
+            _readOffset += HeaderBytes + body.Length;
         }
         return [.. commands];
     }

@@ -25,25 +25,25 @@ public sealed class KeyValueStateMachine
     private IStorageDirectory? _directory;
 
     // Held while a snapshot replaces the store, and by operations that use the store without entering the reader gate.
-    private readonly Lock _replacing = new();
+    private readonly Lock _replaceLock = new();
 
     // Held while the store is written, so that an erasure can replace its file between two batches. Taken after _replacing.
-    private readonly Lock _writing = new();
+    private readonly Lock _writeLock = new();
     private volatile MvccStore? _store;
     private bool _isClosed;
     private volatile bool _isCheckpointing;
 
     // These cache the state of the store in _sessionsOf. They are used only while commands are applied.
     private SessionTable _sessions = new();
-    private MvccStore? _sessionsOf;
-    private TransientValues[]? _transient;
+    private MvccStore? _cachedStore;
+    private TransientValues[]? _dropRules;
     private volatile IReadOnlyList<StoreAlarm> _alarms = [];
     private volatile ClockRecord _clock = ClockRecord.None;
     private volatile ErasureRecord _erasure = ErasureRecord.None;
-    private readonly AnswerMemory _answers = new();
+    private readonly ResponseAllocator _responseMemory = new();
     private long _recordGeneration;
     private long _erasureCalledAt;
-    private long _reserveEarnedBytes;
+    private long _reserveCreditBytes;
 
     // The size of the commands that were applied since the last checkpoint.
     private long _commandBytes;
@@ -64,7 +64,7 @@ public sealed class KeyValueStateMachine
     {
         _options = options;
         Signal = new RevisionSignal(wakesWatchesInline);
-        Waiting = wakesWatchesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
+        WaiterOptions = wakesWatchesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
     }
 
     /// <summary>Raised after each batch that changed leases or the clock, once it can be read and before its results are returned.</summary>
@@ -132,7 +132,7 @@ public sealed class KeyValueStateMachine
     /// Versions removed or pages moved in one round, by default well under a millisecond of work. Simulations lower it, so that checkpoints, dumps
     /// and crashes interrupt the short compactions of their small stores.
     /// </summary>
-    internal int TidySteps { get; init; } = 64;
+    internal int CleanupSteps { get; init; } = 64;
 
     /// <summary>How many sessions are kept. Simulations lower it, on all members, so that short runs evict some.</summary>
     internal int SessionsMax { get; init; } = SessionTable.SessionsMax;
@@ -141,7 +141,7 @@ public sealed class KeyValueStateMachine
     internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
 
     /// <summary>By how much the applied commands have extended the reserve (<see cref="ReserveUse.Release"/>). The total is not stored.</summary>
-    internal long ReserveEarnedBytes => Volatile.Read(ref _reserveEarnedBytes);
+    internal long ReserveCreditBytes => Volatile.Read(ref _reserveCreditBytes);
 
     /// <summary>The last applied reading of the cluster's clock.</summary>
     internal ClockRecord Clock => _clock;
@@ -173,7 +173,7 @@ public sealed class KeyValueStateMachine
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
 
     /// <summary>The task options for waiters on this state machine. They continue inline only in single-threaded simulations.</summary>
-    internal TaskCreationOptions Waiting { get; }
+    internal TaskCreationOptions WaiterOptions { get; }
 
     /// <summary>Opens the state machine with a store's options, for a node that you start yourself (<see cref="KeyValueStore.Over"/>).</summary>
     /// <param name="directory">The store's directory. Disposing the state machine closes it.</param>
@@ -210,12 +210,12 @@ public sealed class KeyValueStateMachine
     /// <summary>Runs an action while no batch, checkpoint or installation runs. Readers continue.</summary>
     /// <param name="action">The action.</param>
     /// <param name="prepare">Runs first, after any running checkpoint has ended and while batches still run.</param>
-    internal void Exclusively(Action action, Action? prepare = null)
+    internal void RunExclusive(Action action, Action? prepare = null)
     {
-        lock (_replacing)
+        lock (_replaceLock)
         {
             prepare?.Invoke();
-            lock (_writing)
+            lock (_writeLock)
                 action();
         }
     }
@@ -224,7 +224,7 @@ public sealed class KeyValueStateMachine
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
         ArgumentNullException.ThrowIfNull(results);
-        using Lock.Scope writing = _writing.EnterScope();
+        using Lock.Scope writing = _writeLock.EnterScope();
         int from = 0;
         for (int i = 0; i < commands.Length; i++)
         {
@@ -246,7 +246,7 @@ public sealed class KeyValueStateMachine
     byte[]? IStoreMachine.RecordRemoval(NodeId member, string? address, int format) =>
         format < MachineFormat.Second ? null : CommandCodec.Write(new ChangeRecordsCommand([FormerMemberRecords.Add(member, address)])).ToArray();
 
-    bool IApplyHints.TakeObserved() => Readers.TakeEntered() | Signal.HasListeners;
+    bool IApplyHints.TakeObserved() => Readers.ReadAndResetEntered() | Signal.HasListeners;
 
     // Other commands can touch any number of keys. During a checkpoint or a rewrite, a writer may have to wait.
     bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) => Rewriter is not { IsActive: true }
@@ -259,32 +259,32 @@ public sealed class KeyValueStateMachine
         IReadOnlyCollection<long>? detached;
         ClockRecord clockBefore = _clock;
         bool hasErasureStep;
-        bool isProgress;
+        bool hasErasureProgress;
         long bytes = 0;
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
             transaction.RaiseFormat(MachineFormat.StoreFormat(commands[^1].Format));
             // An uncommitted batch leaves the cached sessions ahead of the store, so they are then reloaded.
-            SessionTable sessions = _sessionsOf == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
+            SessionTable sessions = _cachedStore == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
             TableJournal? journal = Settings.Journal;
             journal?.BeginBatch(Store);
-            CommandRunner runner = new(transaction, sessions, _alarms, GoOn, Settings.AnswerBytesMax, journal)
+            CommandRunner runner = new(transaction, sessions, _alarms, ThrowIfAborted, Settings.ResponseBytesMax, journal)
             {
-                Transient = _sessionsOf == Store ? _transient : null,
+                DropRules = _cachedStore == Store ? _dropRules : null,
             };
-            _sessionsOf = null;
+            _cachedStore = null;
             for (int i = from; i < commands.Length; i++)
             {
-                GoOn();
+                ThrowIfAborted();
                 results.Begin(i);
                 bytes += commands[i].Payload.Length;
                 bool isAwaited = results.IsAwaited(i);
                 StoreResult result = runner.Run(commands[i], isAwaited);
                 if (isAwaited)
-                    results.Set(i, ResultCodec.Write(result, _answers));
+                    results.Set(i, ResultCodec.Write(result, _responseMemory));
             }
             results.Begin(commands.Length);
-            sessions.Store(transaction);
+            sessions.Save(transaction);
             detached = transaction.DetachedLeases;
             LogPosition last = commands[^1].Position;
             transaction.Commit(new StorePosition(last.Term.Value, last.Index.Value));
@@ -292,11 +292,11 @@ public sealed class KeyValueStateMachine
                 Interlocked.Increment(ref _recordGeneration);
             (leases, _clock) = (runner.Leases.Changes, runner.Leases.Clock ?? clockBefore);
             _alarms = runner.Alarms.Current;
-            Volatile.Write(ref _reserveEarnedBytes, _reserveEarnedBytes + runner.ReserveEarnedBytes);
-            isProgress = runner.HasErasureStep || runner.TouchesRecords;
+            Volatile.Write(ref _reserveCreditBytes, _reserveCreditBytes + runner.ReserveCreditBytes);
+            hasErasureProgress = runner.HasErasureStep || runner.TouchesRecords;
             Volatile.Write(ref _erasureCalledAt, runner.ErasureCalledAt ?? _erasureCalledAt);
             (hasErasureStep, _erasure) = (runner.HasErasureStep, runner.Erasure ?? _erasure);
-            (_sessions, _transient, _sessionsOf) = (sessions, runner.Transient, Store);
+            (_sessions, _dropRules, _cachedStore) = (sessions, runner.DropRules, Store);
         }
         Rewriter?.Record(commands[from..]);
         Interlocked.Add(ref _commandBytes, bytes);
@@ -305,20 +305,20 @@ public sealed class KeyValueStateMachine
         if (detached is not null)
             KeysDetached?.Invoke(detached);
         // Cleanup keeps pace with the writes that make it necessary.
-        Tidy(Math.Max(TidySteps / 4, commands.Length - from));
+        CleanUp(Math.Max(CleanupSteps / 4, commands.Length - from));
         Signal.Publish(Store.Revision);
         if (hasErasureStep)
             ErasureChanged?.Invoke();
-        if (isProgress)
+        if (hasErasureProgress)
             ErasureProgress.Notify();
     }
 
     /// <inheritdoc/>
     public void Checkpoint()
     {
-        lock (_replacing)
+        lock (_replaceLock)
         {
-            long included = Volatile.Read(ref _commandBytes);
+            long checkpointedBytes = Volatile.Read(ref _commandBytes);
             _isCheckpointing = true;
             try
             {
@@ -328,7 +328,7 @@ public sealed class KeyValueStateMachine
             {
                 _isCheckpointing = false;
             }
-            Interlocked.Add(ref _commandBytes, -included);
+            Interlocked.Add(ref _commandBytes, -checkpointedBytes);
         }
     }
 
@@ -336,7 +336,7 @@ public sealed class KeyValueStateMachine
     /// <remarks>The snapshot is the store as of the last checkpoint. Writes and later checkpoints continue while it is read.</remarks>
     public IMachineSnapshot OpenSnapshot()
     {
-        lock (_replacing)
+        lock (_replaceLock)
             return new StoreSnapshot(new StoreExport(Store.BeginBackup(), isDump: false));
     }
 
@@ -344,7 +344,7 @@ public sealed class KeyValueStateMachine
     {
         if (!MachineFormat.CompressesCopies(activeFormat))
             return OpenSnapshot();
-        lock (_replacing)
+        lock (_replaceLock)
         {
             try
             {
@@ -366,12 +366,12 @@ public sealed class KeyValueStateMachine
     public IMachineSlice OpenSlice(ReadOnlyMemory<byte> from, int format) => StoreSlice.Open(this, from, format);
 
     /// <inheritdoc/>
-    public bool Idle() => Tidy(TidySteps);
+    public bool Idle() => CleanUp(CleanupSteps);
 
     /// <inheritdoc/>
     public bool KeepHeadroom()
     {
-        lock (_writing)
+        lock (_writeLock)
             return Store.KeepHeadroom();
     }
 
@@ -380,17 +380,17 @@ public sealed class KeyValueStateMachine
 
     /// <inheritdoc/>
     public bool MakesRoom(ReadOnlyMemory<byte> command) =>
-        CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? read) != OperationStatus.Done
-        || read is not OperationCommand run || !run.Operation.Puts
-        || Store.HeadroomLeftAfter(command.Length) >= StoreSpace.HeadroomMin(run.Reserve);
+        CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? decoded) != OperationStatus.Done
+        || decoded is not OperationCommand write || !write.Operation.HasPut
+        || Store.HeadroomLeftAfter(command.Length) >= StoreSpace.HeadroomMin(write.Reserve);
 
     /// <summary>Closes the store. A final checkpoint saves the next start from replaying the log; durability does not depend on it.</summary>
-    /// <param name="writesState">Whether to write that checkpoint.</param>
-    internal void Close(bool writesState)
+    /// <param name="writesCheckpoint">Whether to write that checkpoint.</param>
+    internal void Close(bool writesCheckpoint)
     {
         try
         {
-            if (writesState && !_isClosed && IsOpen && Store.Applied != Store.Durable)
+            if (writesCheckpoint && !_isClosed && IsOpen && Store.Applied != Store.Durable)
                 Checkpoint();
         }
         catch (StorageException)
@@ -419,7 +419,7 @@ public sealed class KeyValueStateMachine
         Readers.Pause();
         try
         {
-            lock (_replacing)
+            lock (_replaceLock)
             {
                 Store.Dispose();
                 copy.Complete();
@@ -445,7 +445,7 @@ public sealed class KeyValueStateMachine
             _alarms = StoredAlarms.ReadAll(store);
             using MvccReadTransaction view = store.BeginRead();
             ErasureRecord erasure = ErasureRecord.Read(view);
-            Volatile.Write(ref _erasureCalledAt, erasure.Requested);
+            Volatile.Write(ref _erasureCalledAt, erasure.RequestedRevision);
             (_clock, _erasure) = (ClockRecord.Read(view), erasure);
             return store;
         }
@@ -457,11 +457,11 @@ public sealed class KeyValueStateMachine
     }
 
     // A full disk postpones the cleanup. It must not fail the preceding batch, which is already committed.
-    private bool Tidy(int steps)
+    private bool CleanUp(int steps)
     {
         try
         {
-            lock (_writing)
+            lock (_writeLock)
                 return Store.Tidy(steps);
         }
         catch (StorageFullException)
@@ -470,9 +470,9 @@ public sealed class KeyValueStateMachine
         }
     }
 
-    private void GoOn()
+    private void ThrowIfAborted()
     {
-        if (Settings.IsGivenUp?.Invoke() == true)
+        if (Settings.IsAbandoned?.Invoke() == true)
             throw new OperationCanceledException("The store was closed before all commands were applied.");
     }
 

@@ -4,9 +4,9 @@ namespace RaftKv.Machine;
 internal sealed class ReaderGate
 {
     private readonly object _gate = new();
-    private readonly TaskCompletionSource _left = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _readers;
-    private TaskCompletionSource? _emptied;
+    private TaskCompletionSource? _drainCount;
     private bool _wasEntered;
     private bool _paused;
     private bool _closed;
@@ -26,7 +26,7 @@ internal sealed class ReaderGate
     }
 
     /// <summary>Whether a reader has entered since the last call.</summary>
-    public bool TakeEntered() => Interlocked.Exchange(ref _wasEntered, false);
+    public bool ReadAndResetEntered() => Interlocked.Exchange(ref _wasEntered, false);
 
     /// <summary>Called when an admitted reader has finished.</summary>
     public void Leave()
@@ -36,11 +36,11 @@ internal sealed class ReaderGate
         {
             if (--_readers > 0)
                 return;
-            (emptied, _emptied) = (_emptied, null);
+            (emptied, _drainCount) = (_drainCount, null);
             if (_paused)
                 Monitor.PulseAll(_gate);
             if (_closed)
-                _left.TrySetResult();
+                _drained.TrySetResult();
         }
         emptied?.SetResult();
     }
@@ -49,7 +49,7 @@ internal sealed class ReaderGate
     public Task WaitUntilEmptyAsync(CancellationToken cancellationToken)
     {
         lock (_gate)
-            return _readers == 0 ? Task.CompletedTask : (_emptied ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
+            return _readers == 0 ? Task.CompletedTask : (_drainCount ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
     }
 
     /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>
@@ -81,8 +81,8 @@ internal sealed class ReaderGate
             _closed = true;
             Monitor.PulseAll(_gate);
             if (_readers == 0)
-                _left.TrySetResult();
+                _drained.TrySetResult();
         }
-        return _left.Task;
+        return _drained.Task;
     }
 }

@@ -5,12 +5,12 @@ namespace RaftKv.Machine;
 internal sealed class RevisionSignal(bool continuesInline = false)
 {
     private readonly Lock _gate = new();
-    private readonly TaskCreationOptions _waiting =
+    private readonly TaskCreationOptions _waiterOptions =
         continuesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
 
     // Each waiter has its own task, because the runtime runs only one continuation of a task inline.
     private LinkedList<TaskCompletionSource> _waiters = new();
-    private Exception? _closedBy;
+    private Exception? _closeReason;
     private long _revision;
     private long _restarts;
 
@@ -23,38 +23,39 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     /// <summary>
     /// Raised synchronously after each new revision, after a restart and when the signal is closed. Handlers must only schedule work.
     /// </summary>
-    public event Action? Moved;
+    public event Action? Changed;
 
     /// <summary>The newest published revision.</summary>
     public long Revision => Volatile.Read(ref _revision);
 
     /// <summary>Whether anyone waits for new revisions. The result may be stale.</summary>
-    public bool HasListeners => _waiters.Count > 0 || Moved is not null;
+    public bool HasListeners => _waiters.Count > 0 || Changed is not null;
 
     /// <summary>How often the store was replaced.</summary>
     public long Restarts => Volatile.Read(ref _restarts);
 
     /// <summary>The reason why the signal was closed, or null while it is open.</summary>
-    public Exception? ClosedBy => Volatile.Read(ref _closedBy);
+    public Exception? CloseReason => Volatile.Read(ref _closeReason);
 
     /// <summary>Completes when the revision is reached, the store is replaced, or the signal is closed.</summary>
     /// <returns>The reason why the signal was closed, or null while it is open.</returns>
-    public Task<Exception?> ReachAsync(long revision, CancellationToken cancellationToken) => ReachAsync(revision, Restarts, cancellationToken);
+    public Task<Exception?> WaitForRevisionAsync(long revision, CancellationToken cancellationToken) =>
+        WaitForRevisionAsync(revision, Restarts, cancellationToken);
 
     /// <param name="revision">The revision.</param>
     /// <param name="restarts">The value of <see cref="Restarts"/> when the revision was chosen.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <inheritdoc cref="ReachAsync(long, CancellationToken)"/>
-    public async Task<Exception?> ReachAsync(long revision, long restarts, CancellationToken cancellationToken)
+    /// <inheritdoc cref="WaitForRevisionAsync(long, CancellationToken)"/>
+    public async Task<Exception?> WaitForRevisionAsync(long revision, long restarts, CancellationToken cancellationToken)
     {
         while (true)
         {
             LinkedListNode<TaskCompletionSource> waiter;
             lock (_gate)
             {
-                if (_closedBy is not null || _revision >= revision || _restarts != restarts)
-                    return _closedBy;
-                waiter = _waiters.AddLast(new TaskCompletionSource(_waiting));
+                if (_closeReason is not null || _revision >= revision || _restarts != restarts)
+                    return _closeReason;
+                waiter = _waiters.AddLast(new TaskCompletionSource(_waiterOptions));
             }
             try
             {
@@ -62,18 +63,18 @@ internal sealed class RevisionSignal(bool continuesInline = false)
             }
             finally
             {
-                Forget(waiter);
+                RemoveWaiter(waiter);
             }
         }
     }
 
     /// <summary>Waits for a time. It returns early if the signal is closed or the store is replaced.</summary>
     /// <returns>The reason why the signal was closed, or null while it is open.</returns>
-    public async Task<Exception?> PauseAsync(TimeSpan length, TimeProvider time)
+    public async Task<Exception?> PauseAsync(TimeSpan delay, TimeProvider time)
     {
-        using CancellationTokenSource over = new(length, time);
-        await ((Task)ReachAsync(long.MaxValue, over.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return ClosedBy;
+        using CancellationTokenSource timeout = new(delay, time);
+        await ((Task)WaitForRevisionAsync(long.MaxValue, timeout.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return CloseReason;
     }
 
     /// <summary>Publishes a revision. In production, waiters continue on other threads, so they do not delay the apply worker.</summary>
@@ -112,7 +113,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
         LinkedList<TaskCompletionSource>? waiters;
         lock (_gate)
         {
-            _closedBy ??= reason;
+            _closeReason ??= reason;
             waiters = TakeWaiters();
         }
         Wake(waiters);
@@ -123,7 +124,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     {
         foreach (TaskCompletionSource waiter in waiters ?? [])
             waiter.SetResult();
-        Moved?.Invoke();
+        Changed?.Invoke();
     }
 
     private LinkedList<TaskCompletionSource>? TakeWaiters()
@@ -136,7 +137,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     }
 
     // Removes a waiter that was canceled.
-    private void Forget(LinkedListNode<TaskCompletionSource> waiter)
+    private void RemoveWaiter(LinkedListNode<TaskCompletionSource> waiter)
     {
         lock (_gate)
         {

@@ -5,11 +5,11 @@ namespace RaftKv.Machine;
 /// <summary>The uncommitted state of one batch, as its operations read and write it.</summary>
 /// <param name="transaction">The batch.</param>
 /// <param name="leases">The leases, including the batch's changes.</param>
-/// <param name="goesOn">Called between the steps of long work. It throws to abandon the batch.</param>
-internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases leases, Action? goesOn = null) : IStoreView, IStoreWriter
+/// <param name="throwIfAborted">Called between the steps of long work. It throws to abandon the batch.</param>
+internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases leases, Action? throwIfAborted = null) : IStoreView, IStoreWriter
 {
     // About a millisecond of work.
-    private const int KeysAtOnce = 4096;
+    private const int KeysPerStep = 4096;
 
     public TableJournal? Journal { get; init; }
 
@@ -21,24 +21,24 @@ internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases 
 
     public KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => transaction.GetMetadata(key);
 
-    public bool HasLease(long id) => leases.Has(id);
+    public bool HasLease(long id) => leases.Exists(id);
 
     public void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long lease)
     {
         long revision = transaction.Put(key.Span, value.Span, lease);
-        Journal?.NotePut(key.Span, value.Span, revision);
+        Journal?.AddPut(key.Span, value.Span, revision);
     }
 
     public long Delete(KeyRange keys)
     {
         (ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) = (Queries.Start(keys), Queries.End(keys));
         long deleted = 0;
-        for (int some = transaction.DeleteFirst(start, end, KeysAtOnce); some > 0; some = transaction.DeleteFirst(start, end, KeysAtOnce))
+        for (int count = transaction.DeleteFirst(start, end, KeysPerStep); count > 0; count = transaction.DeleteFirst(start, end, KeysPerStep))
         {
-            deleted += some;
+            deleted += count;
             if (keys.IsSingle)
                 break;
-            goesOn?.Invoke();
+            throwIfAborted?.Invoke();
         }
         return deleted;
     }

@@ -22,7 +22,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     private const int StepBytes = 256 * 1024;
 
     // Held during a step, so that closing waits for it.
-    private readonly Lock _step = new();
+    private readonly Lock _stepLock = new();
     private volatile bool _isClosed;
     private volatile CommandSpool? _spool;
     private volatile ExceptionDispatchInfo? _spoolFailure;
@@ -57,13 +57,13 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     /// <param name="revision">The erasure, which the store must have applied.</param>
     /// <param name="progress">Called after each block. It may pause, or throw to cancel.</param>
     /// <exception cref="StorageFullException">The disk has no room for a copy.</exception>
-    public void Copy(long revision, Action progress) => Step(() =>
+    public void Copy(long revision, Action progress) => RunStep(() =>
     {
-        Directory.DeleteAll(IsOwn);
+        Directory.DeleteAll(IsTemporaryFile);
         // The margin is for the recorded commands, and keeps the copy from taking the space that writers need.
-        long needed = machine.Store.UsedBytes / 4 * 5;
-        if (Directory.MeasureFreeBytes() < needed)
-            throw new StorageFullException($"Rewriting the store needs {(needed >> 20) + 1} MiB of free space in {Directory.Path}.");
+        long neededBytes = machine.Store.UsedBytes / 4 * 5;
+        if (Directory.MeasureFreeBytes() < neededBytes)
+            throw new StorageFullException($"Rewriting the store needs {(neededBytes >> 20) + 1} MiB of free space in {Directory.Path}.");
         using (MvccReadTransaction view = BeginRecording(revision))
         {
             StoreRebuild.Begin(view, Directory, CopyName, () =>
@@ -83,16 +83,16 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     });
 
     /// <summary>Applies the commands that were recorded so far to the copy, and makes it durable.</summary>
-    public void CatchUp() => Step(Replay);
+    public void CatchUp() => RunStep(Replay);
 
     /// <summary>Pauses the writer, applies the last commands to the copy, and makes the copy the store's file.</summary>
-    public void Switch() => Step(() => machine.Exclusively(ReplaceFile, prepare: Replay));
+    public void Switch() => RunStep(() => machine.RunExclusive(ReplaceFile, prepare: Replay));
 
     /// <summary>Closes the replaced file, and deletes the temporary files. After <see cref="Switch"/>, wait for the current readers first.</summary>
-    public void End() => Step(() =>
+    public void End() => RunStep(() =>
     {
         Close();
-        Directory.DeleteAll(IsOwn);
+        Directory.DeleteAll(IsTemporaryFile);
     });
 
     /// <summary>Deletes the store's other copies: temporary files, and damaged stores that were set aside.</summary>
@@ -101,10 +101,10 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     public IReadOnlyList<string> DeleteCopies()
     {
         IReadOnlyList<string> deleted = [];
-        Step(() =>
+        RunStep(() =>
         {
             if (machine.Receiver?.TryDisposeIdle() == false)
-                throw Replaced();
+                throw StoreReplacedError();
             deleted = Directory.DeleteAll(static name => name.StartsWith(MvccStore.FileName + ".", StringComparison.Ordinal));
         });
         return [.. deleted.Where(static path => path.EndsWith(MachineFiles.AsideSuffix, StringComparison.Ordinal))];
@@ -114,7 +114,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     public void Dispose()
     {
         _isClosed = true;
-        lock (_step)
+        lock (_stepLock)
             Close();
     }
 
@@ -123,18 +123,18 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     void ICommandResults.Set(int index, ReadOnlyMemory<byte> result) =>
         throw new InvalidOperationException("A command result was set during a store rewrite, although no caller is waiting for it.");
 
-    private static bool IsOwn(string name) => name is CopyName or SpoolName;
+    private static bool IsTemporaryFile(string name) => name is CopyName or SpoolName;
 
-    private static RaftKvException Replaced() =>
+    private static RaftKvException StoreReplacedError() =>
         new("The store is being replaced by another member's.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
 
     private MvccReadTransaction BeginRecording(long revision)
     {
         MvccReadTransaction? view = null;
-        machine.Exclusively(() =>
+        machine.RunExclusive(() =>
         {
             if (machine.Erasure.Revision < revision)
-                throw Replaced();
+                throw StoreReplacedError();
             (_source, _spoolFailure, _spool) = (machine.Store, null, new CommandSpool(Directory.Create(SpoolName)));
             view = _source.BeginRead();
         });
@@ -152,7 +152,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
 
     private void Replay()
     {
-        for (long left = _spool!.UnreadBytes; left > 0; left -= StepBytes)
+        for (long remaining = _spool!.UnreadBytes; remaining > 0; remaining -= StepBytes)
         {
             ThrowIfAbandoned();
             if (_spool.Read(StepBytes) is { Length: > 0 } commands)
@@ -164,9 +164,9 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
         _copy!.Checkpoint();
     }
 
-    private void Step(Action step)
+    private void RunStep(Action step)
     {
-        lock (_step)
+        lock (_stepLock)
         {
             ObjectDisposedException.ThrowIf(_isClosed, machine);
             try
@@ -187,7 +187,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     {
         ObjectDisposedException.ThrowIf(_isClosed, machine);
         if (machine.Store != _source || _source.Damage is not null)
-            throw Replaced();
+            throw StoreReplacedError();
         _spoolFailure?.Throw();
     }
 
@@ -206,7 +206,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     private void Close()
     {
         if (IsActive)
-            machine.Exclusively(StopRecording);
+            machine.RunExclusive(StopRecording);
         CloseCopy();
         _oldFile?.Dispose();
         (_oldFile, _source) = (null, null);

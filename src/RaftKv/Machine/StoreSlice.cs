@@ -18,8 +18,8 @@ internal sealed class StoreSlice : IMachineSlice
     // A few milliseconds of work.
     public const long SliceBytes = 4 * 1024 * 1024;
 
-    private const byte BlobsPart = 3;
-    private const int BlobsAtOnce = 256;
+    private const byte BlobsMarker = 3;
+    private const int BlobsPerPage = 256;
 
     private readonly ReaderGate _readers;
     private readonly MvccReadTransaction _view;
@@ -51,14 +51,14 @@ internal sealed class StoreSlice : IMachineSlice
     {
         try
         {
-            if (_from.Span is [BlobsPart, .. var after])
+            if (_from.Span is [BlobsMarker, .. var after])
                 return HashBlobs(after.ToArray());
             byte[] digest = _view.HashSlice(_from.Span, SliceBytes, out byte[] next);
-            return new SliceDigest(digest, next.Length == 0 && _hasBlobs ? [BlobsPart] : next);
+            return new SliceDigest(digest, next.Length == 0 && _hasBlobs ? [BlobsMarker] : next);
         }
-        catch (InvariantViolationException broken)
+        catch (InvariantViolationException violation)
         {
-            throw new StorageCorruptException(MvccStore.FileName, 0, broken.Message);
+            throw new StorageCorruptException(MvccStore.FileName, 0, violation.Message);
         }
     }
 
@@ -66,20 +66,20 @@ internal sealed class StoreSlice : IMachineSlice
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         Append(hash, _from.Span);
-        for (long left = SliceBytes; left > 0;)
+        for (long bytesLeft = SliceBytes; bytesLeft > 0;)
         {
-            IReadOnlyList<NamedBlob> blobs = _view.ListBlobs([], after.Span, BlobsAtOnce);
+            IReadOnlyList<NamedBlob> blobs = _view.ListBlobs([], after.Span, BlobsPerPage);
             foreach (NamedBlob blob in blobs)
             {
                 Append(hash, blob.Name.Span);
                 Append(hash, blob.Value.Span);
-                left -= blob.Name.Length + blob.Value.Length;
+                bytesLeft -= blob.Name.Length + blob.Value.Length;
             }
-            if (blobs.Count < BlobsAtOnce)
+            if (blobs.Count < BlobsPerPage)
                 return new SliceDigest(hash.GetHashAndReset(), default);
             after = blobs[^1].Name;
         }
-        byte[] next = [BlobsPart, .. after.Span];
+        byte[] next = [BlobsMarker, .. after.Span];
         Append(hash, next);
         return new SliceDigest(hash.GetHashAndReset(), next);
     }

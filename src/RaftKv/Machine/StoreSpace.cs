@@ -15,7 +15,7 @@ internal sealed class StoreSpace(IRaftNode node, KeyValueStateMachine machine, l
 
     // The size at which the reserve ends, and the extensions that it includes.
     private long? _reserveEnd;
-    private long _earnedBytes;
+    private long _creditBytes;
 
     /// <summary>Returns the size at which puts are rejected. The rest is reserved for work that frees space, and for writes in flight.</summary>
     public static long QuotaOf(long bytesMax) => bytesMax - (bytesMax / 8);
@@ -32,19 +32,19 @@ internal sealed class StoreSpace(IRaftNode node, KeyValueStateMachine machine, l
     public bool HasQuota => bytesMax > 0;
 
     /// <summary>Whether the store has reached its quota.</summary>
-    public bool IsFull => IsWithin(0);
+    public bool IsFull => IsNearQuota(0);
 
     /// <summary>Whether the store is close to its quota. The margin covers the differences between the members' files.</summary>
-    public bool IsNearlyFull => IsWithin(_reserve / 4);
+    public bool IsNearlyFull => IsNearQuota(_reserve / 4);
 
     /// <summary>Whether the store is far enough below its quota to clear the alarm. The margin keeps the alarm from flapping.</summary>
-    public bool HasRoom => !IsWithin(_reserve / 2);
+    public bool HasRoom => !IsNearQuota(_reserve / 2);
 
     /// <summary>Whether this member leads, and its disk is nearly full. A follower's disk does not limit the cluster.</summary>
-    public bool IsLeaderDiskShort => node.IsShortOfSpace && node.Status.LeadingTerm is not null;
+    public bool IsLeaderDiskLow => node.IsShortOfSpace && node.Status.LeadingTerm is not null;
 
     /// <summary>Whether puts are rejected until the store shrinks.</summary>
-    public bool MustShrink => IsFull || IsLeaderDiskShort || (!HasRoom && machine.Alarms is [{ Kind: AlarmKind.NoSpace }, ..]);
+    public bool MustShrink => IsFull || IsLeaderDiskLow || (!HasRoom && machine.Alarms is [{ Kind: AlarmKind.NoSpace }, ..]);
 
     /// <summary>Whether a full disk is about to reject work that frees space. Checkpoints return the pages that the work has copied.</summary>
     public bool AwaitsCheckpoint(ReserveUse use) =>
@@ -61,12 +61,12 @@ internal sealed class StoreSpace(IRaftNode node, KeyValueStateMachine machine, l
             return true;
         lock (_lock)
         {
-            (long used, long earned) = (machine.Store.UsedBytes, machine.ReserveEarnedBytes);
-            long extended = _reserveEnd + (earned - _earnedBytes) ?? (used < bytesMax ? bytesMax : long.MaxValue);
-            (_reserveEnd, _earnedBytes) = (Math.Min(extended, Math.Max(bytesMax, used + (_reserve / 2))), earned);
+            (long used, long credit) = (machine.Store.UsedBytes, machine.ReserveCreditBytes);
+            long extended = _reserveEnd + (credit - _creditBytes) ?? (used < bytesMax ? bytesMax : long.MaxValue);
+            (_reserveEnd, _creditBytes) = (Math.Min(extended, Math.Max(bytesMax, used + (_reserve / 2))), credit);
             return used < _reserveEnd;
         }
     }
 
-    private bool IsWithin(long marginBytes) => HasQuota && machine.Store.UsedBytes >= bytesMax - _reserve - marginBytes;
+    private bool IsNearQuota(long marginBytes) => HasQuota && machine.Store.UsedBytes >= bytesMax - _reserve - marginBytes;
 }

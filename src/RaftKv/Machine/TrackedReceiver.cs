@@ -27,35 +27,35 @@ internal sealed class TrackedReceiver(IMachineReceiver receiver) : IMachineRecei
         }
     }
 
-    public void Begin(long? length) => Use(() => receiver.Begin(length));
+    public void Begin(long? length) => RunTracked(() => receiver.Begin(length));
 
     public void Write(long offset, ReadOnlySpan<byte> bytes)
     {
         lock (_lock)
         {
-            NoteUse();
+            MarkActive();
             receiver.Write(offset, bytes);
         }
     }
 
-    public void Verify() => Use(receiver.Verify);
+    public void Verify() => RunTracked(receiver.Verify);
 
-    public void Install() => Use(receiver.Install);
+    public void Install() => RunTracked(receiver.Install);
 
     public void Dispose() => receiver.Dispose();
 
     // Notes the use at the end too, because the call may outlast a call of MarkIdle.
-    private void Use(Action call)
+    private void RunTracked(Action call)
     {
         lock (_lock)
         {
-            NoteUse();
+            MarkActive();
             call();
-            NoteUse();
+            MarkActive();
         }
     }
 
-    private void NoteUse()
+    private void MarkActive()
     {
         _isIdle = false;
         if (_isDiscarded)

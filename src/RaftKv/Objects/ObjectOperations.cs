@@ -50,12 +50,15 @@ public sealed class ObjectOperations
             json.WriteStartArray();
             foreach (ObjectEntry entry in entries.Where(static entry => !entry.IsCheckpoint))
             {
-                for (CommandPosition at = new(entry.Source!.ModRevision, 0); Has(entry, at); at = at with { Index = at.Index + 1 })
+                for (CommandPosition position = new(entry.Source!.ModRevision, 0); HasCommandAt(entry, position); position = position with
+                {
+                    Index = position.Index + 1,
+                })
                 {
                     json.WriteStartObject();
-                    json.WriteString("position", at.ToString());
-                    json.WriteString("name", entry.Version > 0 ? "migration" : runner?.NameOf(entry.Commands[at.Index].Span) ?? "command");
-                    json.WriteBoolean("failed", failed.Contains(at));
+                    json.WriteString("position", position.ToString());
+                    json.WriteString("name", entry.Version > 0 ? "migration" : runner?.NameOf(entry.Commands[position.Index].Span) ?? "command");
+                    json.WriteBoolean("failed", failed.Contains(position));
                     json.WriteEndObject();
                 }
             }
@@ -74,26 +77,29 @@ public sealed class ObjectOperations
     {
         ArgumentNullException.ThrowIfNull(position);
         ObjectKeys keys = Keys(name);
-        CommandPosition at = CommandPosition.Parse(position) ?? throw Refusal($"'{position}' is not the position of a command, such as 1042.0.");
+        CommandPosition commandPosition = CommandPosition.Parse(position)
+            ?? throw Refusal($"'{position}' is not the position of a command, such as 1042.0.");
         ObjectEntry[] entries = (await ReadAsync(keys, cancellationToken).InPlace()).Entries;
-        (ObjectReader reader, long seen) = (new(_hub.Host.Reader, keys), _hub.Host.Signal.Revision);
+        (ObjectReader reader, long seenRevision) = (new(_hub.Host.Reader, keys), _hub.Host.Signal.Revision);
         SnapshotHeader? header = reader.ReadHeader();
-        string missing = $"The object '{name}' has no command at {at} after its last snapshot. `raftkv objects log {name}` lists the commands.";
-        if (header?.Revision > at.Revision || !entries.Any(entry => Has(entry, at)))
-            throw Refusal(missing);
+        string notFoundMessage =
+            $"The object '{name}' has no command at {commandPosition} after its last snapshot. `raftkv objects log {name}` lists the commands.";
+        if (header?.Revision > commandPosition.Revision || !entries.Any(entry => HasCommandAt(entry, commandPosition)))
+            throw Refusal(notFoundMessage);
         Transaction skip = Transaction.When(Compare.ModRevision(keys.Header).Equal(header?.StoredAt ?? 0))
-            .Then(FailureRecord.Put(_hub.Host, keys, at.Revision, [at.Index]));
+            .Then(FailureRecord.Put(_hub.Host, keys, commandPosition.Revision, [commandPosition.Index]));
         // Lower the settled revision, so that the outcomes of later commands are decided again: they may throw once this one is skipped. Keep it if
         // the local replica has a fault, because that replica would discard every later command that its build cannot apply.
-        if (Find(name)?.Describe() is { Fault: null } && reader.ReadSettled() >= at.Revision && !reader.HasFailed(at))
+        if (Find(name)?.Describe() is { Fault: null } && reader.ReadRecordedRevision() >= commandPosition.Revision
+            && !reader.HasFailed(commandPosition))
         {
             skip = Transaction.When(skip.Compares).Then([
-                Operation.Nested(Transaction.When(Compare.ModRevision(keys.FailuresOf(0, at.Revision)).Less(seen + 1))
-                    .Then(SettledRevision.Put(keys, at.Revision - 1))),
+                Operation.Nested(Transaction.When(Compare.ModRevision(keys.FailuresOf(0, commandPosition.Revision)).Less(seenRevision + 1))
+                    .Then(OutcomeWatermark.Put(keys, commandPosition.Revision - 1))),
                 .. skip.Success]);
         }
         if (!(await _hub.Host.TransactAsync(skip).AsTask().WaitAsync(cancellationToken).InPlace()).Succeeded)
-            throw Refusal(missing);
+            throw Refusal(notFoundMessage);
     }
 
     /// <summary>Returns the facts of as many replicas as fit in a datagram, those with a problem first, and the total number of replicas.</summary>
@@ -103,18 +109,18 @@ public sealed class ObjectOperations
         int bytes = 0;
         ObjectFacts[] listed =
         [
-            .. runners.Select(static runner => runner.Describe()).OrderBy(static one => (one.Fault is null, one.Warning is null))
-                .ThenBy(static one => one.Name, StringComparer.Ordinal)
-                .Select(static one => one with { Fault = Shorten(one.Fault), Warning = Shorten(one.Warning) })
-                .TakeWhile(one => (bytes += JsonSerializer.SerializeToUtf8Bytes(one, FactsJson.Default.ObjectFacts).Length) <= FactsBytesMax),
+            .. runners.Select(static runner => runner.Describe()).OrderBy(static facts => (facts.Fault is null, facts.Warning is null))
+                .ThenBy(static facts => facts.Name, StringComparer.Ordinal)
+                .Select(static facts => facts with { Fault = Shorten(facts.Fault), Warning = Shorten(facts.Warning) })
+                .TakeWhile(facts => (bytes += JsonSerializer.SerializeToUtf8Bytes(facts, FactsJson.Default.ObjectFacts).Length) <= FactsBytesMax),
         ];
         return (listed, runners.Count);
     }
 
     private static string? Shorten(string? text) => text?.Length > TextLengthMax ? text[..TextLengthMax] + "..." : text;
 
-    private static bool Has(ObjectEntry entry, CommandPosition at) =>
-        entry.Source!.ModRevision == at.Revision && at.Index < (entry.Version > 0 ? 1 : entry.Commands.Count);
+    private static bool HasCommandAt(ObjectEntry entry, CommandPosition position) =>
+        entry.Source!.ModRevision == position.Revision && position.Index < (entry.Version > 0 ? 1 : entry.Commands.Count);
 
     private static RaftKvException Refusal(string message, Exception? cause = null) => new(message, WriteOutcome.NotApplied, null, cause);
 
@@ -137,13 +143,13 @@ public sealed class ObjectOperations
         await _hub.Host.Reader.BarrierAsync(cancellationToken).InPlace();
         try
         {
-            return _hub.Host.Reader.Count(keys.Followed, revision: 0) > 0
+            return _hub.Host.Reader.Count(keys.WatchedRange, revision: 0) > 0
                 ? new ObjectReader(_hub.Host.Reader, keys).ReadLog()
                 : throw Refusal($"There is no object '{keys.Name}'.");
         }
-        catch (InvalidDataException foreign)
+        catch (InvalidDataException invalid)
         {
-            throw Refusal(foreign.Message, foreign);
+            throw Refusal(invalid.Message, invalid);
         }
     }
 }

@@ -62,7 +62,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// <param name="query">Reads the state while commands wait. It must not change the state, or return an object that commands change.</param>
     /// <param name="serializable">Whether to read this replica's state, which may be stale but needs no quorum. The default is false.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<TResult> QueryAsync<TResult>(
         Func<TState, TResult> query, bool serializable = false, CancellationToken cancellationToken = default)
     {
@@ -71,12 +71,12 @@ public sealed class ReplicatedObject<TState> : IDisposable
         long start = serializable ? 0 : _host.Node.Time.GetTimestamp();
         if (!serializable)
             await _host.Node.ReadBarrierAsync(cancellationToken).InPlace();
-        ObjectCall<TState, TResult> call = new(query, static (read, state) => ((Func<TState, TResult>)read!)(state), _host.Waiting)
+        ObjectCall<TState, TResult> call = new(query, static (read, state) => ((Func<TState, TResult>)read!)(state), _host.WaiterOptions)
         {
             Revision = serializable ? 0 : Math.Max(1, _host.Signal.Revision),
-            Since = start,
+            StartedAt = start,
         };
-        call.Observe(cancellationToken);
+        call.RegisterCancellation(cancellationToken);
         _runner.Query(call);
         return await call.Task.InPlace();
     }
@@ -91,7 +91,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
         while (true)
         {
             Task change = _runner.NextChange;
-            (bool IsThere, TResult Value) found = default;
+            (bool Exists, TResult Value) found = default;
             try
             {
                 found = await QueryAsync(Read, serializable: true, cancellationToken).ConfigureAwait(false);
@@ -100,7 +100,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             {
                 // Transient failure. Loading the state later signals a change, which runs the query again.
             }
-            if (found.IsThere)
+            if (found.Exists)
                 yield return found.Value;
             await change.WaitAsync(cancellationToken).ConfigureAwait(false);
 
@@ -144,8 +144,8 @@ public sealed class ReplicatedObject<TState> : IDisposable
             throw new InvalidRequestException(RequestError.RequestTooLarge, $"The command {command.GetType().Name} has {bytes.Length} bytes, "
                 + $"the limit is {_host.PayloadBytesMax}. Send smaller commands, or raise RequestBytesMax.");
         }
-        ObjectCall<TState, TResult> call = new(null, apply, _host.Waiting) { Command = bytes, Copy = copy, HasResult = hasResult };
-        call.Observe(cancellationToken);
+        ObjectCall<TState, TResult> call = new(null, apply, _host.WaiterOptions) { Command = bytes, CommandCopy = copy, HasResult = hasResult };
+        call.RegisterCancellation(cancellationToken);
         _runner.Sender.Add(call);
         return call.Task;
     }
@@ -156,7 +156,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
         try
         {
             byte[] bytes = _codec.WriteCommand(command);
-            ICommand<TState> copy = _codec.ReadCommand(bytes, isOwn: true);
+            ICommand<TState> copy = _codec.ReadCommand(bytes, isFromThisBuild: true);
             return copy.GetType() == command.GetType()
                 ? (bytes, copy)
                 : throw new InvalidDataException($"The command is deserialized as a different type, {copy.GetType().Name}.");

@@ -28,22 +28,22 @@ public sealed record MembershipOrder
     {
         MembershipChange change = Action switch
         {
-            MembershipAction.Add => MembershipChange.Add(Number(Member), Place()),
-            MembershipAction.AddLearner => MembershipChange.AddLearner(Number(Member), Place()),
-            MembershipAction.Remove => MembershipChange.Remove(Number(Member)),
-            MembershipAction.Replace => MembershipChange.Replace(Number(Replaced), Number(Member), Place()),
-            MembershipAction.Promote => MembershipChange.Promote(Number(Member)),
-            MembershipAction.Demote => MembershipChange.Demote(Number(Member)),
-            MembershipAction.Move => MembershipChange.Move(Number(Member), Place()),
+            MembershipAction.Add => MembershipChange.Add(ToNodeId(Member), ParseAddress()),
+            MembershipAction.AddLearner => MembershipChange.AddLearner(ToNodeId(Member), ParseAddress()),
+            MembershipAction.Remove => MembershipChange.Remove(ToNodeId(Member)),
+            MembershipAction.Replace => MembershipChange.Replace(ToNodeId(Replaced), ToNodeId(Member), ParseAddress()),
+            MembershipAction.Promote => MembershipChange.Promote(ToNodeId(Member)),
+            MembershipAction.Demote => MembershipChange.Demote(ToNodeId(Member)),
+            MembershipAction.Move => MembershipChange.Move(ToNodeId(Member), ParseAddress()),
             MembershipAction.ActivateFormat => MembershipChange.ActivateFormat(),
             _ => throw Invalid("This member does not support this membership change. It may run an older release."),
         };
         return Force ? change.Force() : change;
     }
 
-    private static NodeId Number(long member) => member >= 1 ? new NodeId(member) : throw Invalid("A member's ID must be 1 or more.");
+    private static NodeId ToNodeId(long member) => member >= 1 ? new NodeId(member) : throw Invalid("A member's ID must be 1 or more.");
 
-    private EndPoint Place() =>
+    private EndPoint ParseAddress() =>
         AddressText.Parse(Address ?? "") is { } address && AddressText.IsDestination(address) && MemberAddress.IsValid(Address)
             ? address
             : throw Invalid($"'{Address}' is not a valid member address; write host:port.");

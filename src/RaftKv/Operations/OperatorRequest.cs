@@ -82,7 +82,7 @@ internal sealed record OperatorRequest(string Operation)
     /// <summary>The operating system account that runs the tool, for the audit trail.</summary>
     public string? Account { get; init; }
 
-    public static OperatorRequest About(string operation, KeyRange range) =>
+    public static OperatorRequest ForRange(string operation, KeyRange range) =>
         new(operation) { Key = range.Start, IsRange = !range.IsSingle, End = range.IsSingle ? null : range.End?.ToArray() };
 
     public KeyRange ToRange() => !IsRange ? KeyRange.Single(Key) : End is null ? KeyRange.From(Key) : KeyRange.Between(Key, End);

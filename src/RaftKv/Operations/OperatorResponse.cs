@@ -4,12 +4,12 @@ namespace RaftKv.Operations;
 
 /// <summary>
 /// A member's response to an operator, sent as JSON. The final response may be preceded by pages of keys in the same format, or by raw chunks of a
-/// backup. Each raw chunk begins with <see cref="PieceMark"/>.
+/// backup. Each raw chunk begins with <see cref="ChunkMarker"/>.
 /// </summary>
 internal sealed record OperatorResponse
 {
     /// <summary>The first byte of a raw chunk. JSON never begins with it.</summary>
-    public const byte PieceMark = 0;
+    public const byte ChunkMarker = 0;
 
     /// <summary>Whether more messages follow.</summary>
     public bool More { get; init; }

@@ -15,7 +15,7 @@ public sealed class StoreRecords
     /// <summary>The maximum length of a name, in bytes of UTF-8.</summary>
     public const int NameBytesMax = 120;
 
-    private const int PageRecords = 1024;
+    private const int RecordsPerPage = 1024;
 
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
@@ -32,8 +32,8 @@ public sealed class StoreRecords
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<StoreRecord?> GetAsync(string name, bool serializable = false, CancellationToken cancellationToken = default)
     {
-        byte[] blob = BlobNames.Record(NameOf(name));
-        await FreshenAsync(serializable, cancellationToken).InPlace();
+        byte[] blob = BlobNames.Record(EncodeName(name));
+        await PrepareReadAsync(serializable, cancellationToken).InPlace();
         return _reader.Read(snapshot => snapshot.GetBlob(blob)) is { } found ? StoredRecords.Read(name, found) : null;
     }
 
@@ -45,7 +45,7 @@ public sealed class StoreRecords
         string prefix = "", bool serializable = false, CancellationToken cancellationToken = default)
     {
         byte[] blobs = BlobNames.Record(KeyRange.Bytes(prefix));
-        await FreshenAsync(serializable, cancellationToken).InPlace();
+        await PrepareReadAsync(serializable, cancellationToken).InPlace();
         return _reader.Read(snapshot => List(snapshot, blobs));
     }
 
@@ -63,15 +63,15 @@ public sealed class StoreRecords
         HashSet<string> names = [];
         foreach (RecordChange change in changes)
         {
-            NameOf(change.Name);
+            EncodeName(change.Name);
             if (!names.Add(change.Name))
                 throw new InvalidRequestException(RequestError.DuplicateKey, $"The record '{change.Name}' appears twice in one change.");
         }
-        StoreResult result = await _proposer.AskAsync(new ChangeRecordsCommand(changes), cancellationToken).InPlace();
-        return result.Status == StoreStatus.RecordChanged ? null : StoreProposer.Accept(result).Number;
+        StoreResult result = await _proposer.ProposeAsync(new ChangeRecordsCommand(changes), cancellationToken).InPlace();
+        return result.Status == StoreStatus.RecordChanged ? null : StoreProposer.EnsureApplied(result).Number;
     }
 
-    private static byte[] NameOf(string name)
+    private static byte[] EncodeName(string name)
     {
         byte[] bytes = KeyRange.Bytes(name);
         return bytes.Length switch
@@ -89,14 +89,14 @@ public sealed class StoreRecords
         ReadOnlyMemory<byte> after = default;
         while (true)
         {
-            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(prefix, after.Span, PageRecords);
-            records.AddRange(page.Select(blob => StoredRecords.Read(Encoding.UTF8.GetString(BlobNames.RecordOf(blob.Name.Span)), blob.Value)));
-            if (page.Count < PageRecords)
+            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(prefix, after.Span, RecordsPerPage);
+            records.AddRange(page.Select(blob => StoredRecords.Read(Encoding.UTF8.GetString(BlobNames.ParseRecordName(blob.Name.Span)), blob.Value)));
+            if (page.Count < RecordsPerPage)
                 return records;
             after = page[^1].Name;
         }
     }
 
-    private ValueTask FreshenAsync(bool serializable, CancellationToken cancellationToken) =>
+    private ValueTask PrepareReadAsync(bool serializable, CancellationToken cancellationToken) =>
         serializable ? ValueTask.CompletedTask : _reader.BarrierAsync(cancellationToken);
 }

@@ -7,18 +7,18 @@ internal sealed class ClientSession(long id, int slotsMax)
 
     // The last sequence number of each slot. The most recently freed slot is reused first, so that few writers need few slots.
     private readonly List<long> _sequences = [];
-    private readonly Stack<int> _free = new();
+    private readonly Stack<int> _freeSlots = new();
     private volatile bool _isEvicted;
 
     /// <summary>Whether a server has reported that it no longer knows the session.</summary>
     public bool IsEvicted { get => _isEvicted; set => _isEvicted = value; }
 
     /// <summary>Assigns a slot and a sequence number to a write. Returns null if all slots are in use.</summary>
-    public WriteId? Take()
+    public WriteId? AcquireSlot()
     {
         lock (_lock)
         {
-            if (!_free.TryPop(out int slot))
+            if (!_freeSlots.TryPop(out int slot))
             {
                 if (_sequences.Count == slotsMax)
                     return null;
@@ -33,6 +33,6 @@ internal sealed class ClientSession(long id, int slotsMax)
     public void Release(int slot)
     {
         lock (_lock)
-            _free.Push(slot);
+            _freeSlots.Push(slot);
     }
 }

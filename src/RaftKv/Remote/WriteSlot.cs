@@ -1,10 +1,10 @@
 namespace RaftKv;
 
 /// <summary>How to resend a write after a server has rejected it.</summary>
-internal enum Resend : byte
+internal enum ResendMode : byte
 {
-    /// <summary>The <see cref="Verdict"/> of the status decides.</summary>
-    ByVerdict,
+    /// <summary>The <see cref="RetryDecision"/> of the status decides.</summary>
+    ByRetryDecision,
 
     /// <summary>The write was not applied. Resend it immediately in a new session.</summary>
     InNewSession,
@@ -26,7 +26,7 @@ internal struct WriteSlot
     /// <summary>Takes a slot. Returns false if the session has no free slot.</summary>
     public bool TryTake(ClientSession session)
     {
-        if (session.Take() is not { } id)
+        if (session.AcquireSlot() is not { } id)
             return false;
         (_session, Id) = (session, id);
         return true;
@@ -35,21 +35,21 @@ internal struct WriteSlot
     /// <summary>Decides how to resend the write after an attempt has failed.</summary>
     /// <param name="status">The status message of the failure.</param>
     /// <param name="isInDoubt">Whether an earlier attempt may have been applied.</param>
-    public Resend Failed(string status, bool isInDoubt)
+    public ResendMode OnFailure(string status, bool isInDoubt)
     {
         // The retry needs a new sequence number. With the same one, the session would return the same status again.
         if (status == WriteStatuses.Unchanged)
             Release();
         if (status != WriteStatuses.NoSession)
-            return Resend.ByVerdict;
+            return ResendMode.ByRetryDecision;
         _session!.IsEvicted = true;
         if (isInDoubt)
-            return Resend.ByVerdict;
+            return ResendMode.ByRetryDecision;
         Release();
 
         // Give up on sessions after a second eviction. If there are more clients than the store keeps sessions for, even a new session may be evicted
         // before its first write.
-        Resend next = _wasEvicted ? Resend.WithoutSession : Resend.InNewSession;
+        ResendMode next = _wasEvicted ? ResendMode.WithoutSession : ResendMode.InNewSession;
         _wasEvicted = true;
         return next;
     }

@@ -9,11 +9,11 @@ internal static class WriteStatuses
     public const string NoSession = "raftkv: the session of the write is not known";
 
     /// <summary>The write has run and its response is lost. Servers of 0.1 also send this for a transaction that changed nothing.</summary>
-    public const string AnswerNotKept =
+    public const string ResponseNotKept =
         "raftkv: the write has run, but its answer was too large to be kept; a transaction may have taken either branch";
 
     /// <summary>The write was refused because of the size of its response.</summary>
-    public const string AnswerTooLarge = "raftkv: the answer would be too large; nothing was changed";
+    public const string ResponseTooLarge = "raftkv: the answer would be too large; nothing was changed";
 
     /// <summary>The transaction has changed the store and its response is lost.</summary>
     public const string Changed = "raftkv: the transaction has changed the store, but its response was too large to keep";
@@ -31,19 +31,19 @@ internal static class WriteStatuses
     public const string Witness = "etcdserver: rpc not supported for witness: it stores no data; use another member";
 
     /// <summary>The status for a write in a session that failed with <see cref="RaftKvError.AnswerTooLarge"/>.</summary>
-    public static string OfLostResponse(RaftKvException failed, Operation write) => failed.Outcome switch
+    public static string ForLostResponse(RaftKvException failure, Operation write) => failure.Outcome switch
     {
-        WriteOutcome.Applied => write is TransactionOperation ? Changed : AnswerNotKept,
+        WriteOutcome.Applied => write is TransactionOperation ? Changed : ResponseNotKept,
         WriteOutcome.Unknown => BranchUnknown,
-        _ => failed.InnerException is RaftKvException { Error: RaftKvError.Busy } ? Unchanged : AnswerTooLarge,
+        _ => failure.InnerException is RaftKvException { Error: RaftKvError.Busy } ? Unchanged : ResponseTooLarge,
     };
 
     /// <summary>
     /// Returns the error to report through the etcd API. Clients treat most etcd errors as proof that nothing was written. A write that may have been
     /// applied is therefore reported as a timeout, except for the three errors that are passed through.
     /// </summary>
-    public static RaftKvError ErrorToReport(RaftKvException failed) =>
-        failed.Outcome == WriteOutcome.NotApplied || failed.Error is RaftKvError.NoLeader or RaftKvError.Stopped or RaftKvError.AnswerTooLarge
-            ? failed.Error
+    public static RaftKvError ErrorToReport(RaftKvException failure) =>
+        failure.Outcome == WriteOutcome.NotApplied || failure.Error is RaftKvError.NoLeader or RaftKvError.Stopped or RaftKvError.AnswerTooLarge
+            ? failure.Error
             : RaftKvError.Timeout;
 }

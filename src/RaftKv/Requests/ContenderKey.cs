@@ -9,10 +9,10 @@ internal static class ContenderKey
 {
     /// <summary>Whether a key ends with the ID of the lease that it is attached to.</summary>
     /// <remarks>etcd's own clients write the ID in Go's signed hexadecimal. Some other clients write it in decimal.</remarks>
-    public static bool Is(KeyValue pair) => Is(pair.Key.Span, pair.Lease);
+    public static bool Matches(KeyValue pair) => Matches(pair.Key.Span, pair.Lease);
 
-    /// <inheritdoc cref="Is(KeyValue)"/>
-    public static bool Is(ReadOnlySpan<byte> key, long lease)
+    /// <inheritdoc cref="Matches(KeyValue)"/>
+    public static bool Matches(ReadOnlySpan<byte> key, long lease)
     {
         ReadOnlySpan<byte> id = LastPart(key);
         if (lease == 0)
@@ -23,7 +23,7 @@ internal static class ContenderKey
     }
 
     /// <summary>Whether a key could be a contender's key, judging only by its name.</summary>
-    public static bool CouldBe(KeyValue pair) =>
+    public static bool CouldMatch(KeyValue pair) =>
         TryReadHexadecimal(LastPart(pair.Key.Span), out _)
         || long.TryParse(LastPart(pair.Key.Span), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);
 
@@ -32,8 +32,8 @@ internal static class ContenderKey
     private static bool TryReadHexadecimal(ReadOnlySpan<byte> id, out long number)
     {
         bool isNegative = id.StartsWith((byte)'-');
-        bool isRead = long.TryParse(id[(isNegative ? 1 : 0)..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out number);
+        bool isParsed = long.TryParse(id[(isNegative ? 1 : 0)..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out number);
         number = isNegative ? unchecked(-number) : number;
-        return isRead;
+        return isParsed;
     }
 }

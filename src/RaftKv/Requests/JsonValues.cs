@@ -13,11 +13,11 @@ internal static class JsonValues
         {
             return JsonSerializer.Deserialize(pair.Value.Span, type);
         }
-        catch (JsonException wrong)
+        catch (JsonException error)
         {
             throw new JsonException(
-                $"The value of the key '{pair.KeyText}' cannot be read as {typeof(T).Name}: {wrong.Message}", wrong.Path, wrong.LineNumber,
-                wrong.BytePositionInLine, wrong);
+                $"The value of the key '{pair.KeyText}' cannot be read as {typeof(T).Name}: {error.Message}", error.Path, error.LineNumber,
+                error.BytePositionInLine, error);
         }
     }
 }

@@ -43,12 +43,12 @@ public sealed class RangeOptions : ReadOptions
 
     internal bool IsSorted => SortBy != SortBy.Key || Descending;
 
-    internal bool IsBounded => (ModRevisionMin | ModRevisionMax | CreateRevisionMin | CreateRevisionMax) != 0;
+    internal bool HasRevisionFilter => (ModRevisionMin | ModRevisionMax | CreateRevisionMin | CreateRevisionMax) != 0;
 
     /// <summary>Whether the options use only features of the first state machine format.</summary>
-    internal bool IsPlain => !CountOnly && !IsSorted && !IsBounded;
+    internal bool IsPlain => !CountOnly && !IsSorted && !HasRevisionFilter;
 
-    internal bool Keeps(KeyValue pair) => pair.ModRevision >= ModRevisionMin && pair.CreateRevision >= CreateRevisionMin
+    internal bool PassesFilter(KeyValue pair) => pair.ModRevision >= ModRevisionMin && pair.CreateRevision >= CreateRevisionMin
         && (ModRevisionMax == 0 || pair.ModRevision <= ModRevisionMax)
         && (CreateRevisionMax == 0 || pair.CreateRevision <= CreateRevisionMax);
 

@@ -96,11 +96,11 @@ public sealed class Compare
     /// <summary>Begins a condition on the value.</summary>
     public static CompareValue Value(string key) => Value(KeyRange.Single(key));
 
-    internal bool HoldsFor(long stored) => Holds(stored.CompareTo(Number));
+    internal bool IsSatisfiedBy(long stored) => MatchesOrder(stored.CompareTo(Number));
 
-    internal bool HoldsFor(ReadOnlySpan<byte> stored) => Holds(stored.SequenceCompareTo(Bytes.Span));
+    internal bool IsSatisfiedBy(ReadOnlySpan<byte> stored) => MatchesOrder(stored.SequenceCompareTo(Bytes.Span));
 
-    private bool Holds(int order) => Relation switch
+    private bool MatchesOrder(int order) => Relation switch
     {
         CompareRelation.Equal => order == 0,
         CompareRelation.NotEqual => order != 0,

@@ -17,16 +17,16 @@ public readonly struct CompareNumber
     }
 
     /// <summary>The stored number equals the given one.</summary>
-    public Compare Equal(long number) => Relate(CompareRelation.Equal, number);
+    public Compare Equal(long number) => Build(CompareRelation.Equal, number);
 
     /// <summary>The stored number differs from the given one.</summary>
-    public Compare NotEqual(long number) => Relate(CompareRelation.NotEqual, number);
+    public Compare NotEqual(long number) => Build(CompareRelation.NotEqual, number);
 
     /// <summary>The stored number is greater than the given one.</summary>
-    public Compare Greater(long number) => Relate(CompareRelation.Greater, number);
+    public Compare Greater(long number) => Build(CompareRelation.Greater, number);
 
     /// <summary>The stored number is less than the given one.</summary>
-    public Compare Less(long number) => Relate(CompareRelation.Less, number);
+    public Compare Less(long number) => Build(CompareRelation.Less, number);
 
-    private Compare Relate(CompareRelation relation, long number) => new(_range, _target, relation, number, default);
+    private Compare Build(CompareRelation relation, long number) => new(_range, _target, relation, number, default);
 }

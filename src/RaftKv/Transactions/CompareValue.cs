@@ -15,23 +15,23 @@ public readonly struct CompareValue
     }
 
     /// <summary>The key exists and its value equals the given one.</summary>
-    public Compare Equal(ReadOnlyMemory<byte> value) => Relate(CompareRelation.Equal, value);
+    public Compare Equal(ReadOnlyMemory<byte> value) => Build(CompareRelation.Equal, value);
 
     /// <summary>The key exists and its value equals the given one in UTF-8.</summary>
     public Compare Equal(string value) => Equal(KeyRange.Bytes(value));
 
     /// <summary>The key exists and its value differs from the given one.</summary>
-    public Compare NotEqual(ReadOnlyMemory<byte> value) => Relate(CompareRelation.NotEqual, value);
+    public Compare NotEqual(ReadOnlyMemory<byte> value) => Build(CompareRelation.NotEqual, value);
 
     /// <summary>The key exists and its value differs from the given one in UTF-8.</summary>
     public Compare NotEqual(string value) => NotEqual(KeyRange.Bytes(value));
 
     /// <summary>The key exists and its value is greater than the given one.</summary>
-    public Compare Greater(ReadOnlyMemory<byte> value) => Relate(CompareRelation.Greater, value);
+    public Compare Greater(ReadOnlyMemory<byte> value) => Build(CompareRelation.Greater, value);
 
     /// <summary>The key exists and its value is less than the given one.</summary>
-    public Compare Less(ReadOnlyMemory<byte> value) => Relate(CompareRelation.Less, value);
+    public Compare Less(ReadOnlyMemory<byte> value) => Build(CompareRelation.Less, value);
 
-    private Compare Relate(CompareRelation relation, ReadOnlyMemory<byte> value) =>
+    private Compare Build(CompareRelation relation, ReadOnlyMemory<byte> value) =>
         new(_range, CompareTarget.Value, relation, 0, value.ToArray());
 }

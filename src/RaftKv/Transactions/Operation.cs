@@ -8,10 +8,10 @@ public abstract class Operation
     }
 
     /// <summary>Whether the operation contains a put in any branch.</summary>
-    internal bool Puts => this switch
+    internal bool HasPut => this switch
     {
         PutOperation => true,
-        TransactionOperation { Transaction: var nested } => nested.Success.Concat(nested.Failure).Any(operation => operation.Puts),
+        TransactionOperation { Transaction: var nested } => nested.Success.Concat(nested.Failure).Any(operation => operation.HasPut),
         _ => false,
     };
 
@@ -19,9 +19,9 @@ public abstract class Operation
     internal bool HasTimeToLive => this is PutOperation { TimeToLive: not null } or TransactionOperation { Transaction.HasTimeToLive: true };
 
     /// <summary>Whether the response can contain values of a past revision.</summary>
-    internal bool ReadsPast =>
+    internal bool ReadsHistory =>
         this is RangeOperation { Revision: > 0, Options: { KeysOnly: false, CountOnly: false } }
-            or TransactionOperation { Transaction.ReadsPast: true };
+            or TransactionOperation { Transaction.ReadsHistory: true };
 
     /// <summary>Stores a value under a key.</summary>
     public static Operation Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null) =>

@@ -54,8 +54,8 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
     /// <summary>Validates a top-level operation.</summary>
     public void Check(Operation operation)
     {
-        if (operation is TransactionOperation whole)
-            CheckTransaction(whole.Transaction);
+        if (operation is TransactionOperation topLevel)
+            CheckTransaction(topLevel.Transaction);
         else
             CheckOperation(operation, transactionOperationsMax, depth: 0);
     }
@@ -91,7 +91,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
         }
     }
 
-    public static void CheckPages(RangeOptions options)
+    public static void CheckPagingOptions(RangeOptions options)
     {
         CheckOptions(options);
         if (options.PageSize is < 1 or > 100_000)

@@ -24,7 +24,7 @@ public sealed class Transaction
         // Computed here rather than on demand, because recursing into a deeply nested transaction could overflow the stack.
         IsReadOnly = success.All(IsRead) && failure.All(IsRead);
         HasTimeToLive = success.Any(Expires) || failure.Any(Expires);
-        ReadsPast = success.Any(IsPastRead) || failure.Any(IsPastRead);
+        ReadsHistory = success.Any(IsHistoryRead) || failure.Any(IsHistoryRead);
         PutBytesMax = Math.Max(PutBytes(success), PutBytes(failure));
     }
 
@@ -45,8 +45,8 @@ public sealed class Transaction
     /// <summary>The most bytes of keys and values that the transaction can put.</summary>
     internal long PutBytesMax { get; }
 
-    /// <inheritdoc cref="Operation.ReadsPast"/>
-    internal bool ReadsPast { get; }
+    /// <inheritdoc cref="Operation.ReadsHistory"/>
+    internal bool ReadsHistory { get; }
 
     /// <summary>Begins a transaction with conditions that must all be true.</summary>
     public static Transaction When(params IReadOnlyList<Compare> compares)
@@ -62,23 +62,23 @@ public sealed class Transaction
     public Transaction Then(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(Compares, Fit([.. Success, .. operations]), Failure);
+        return new Transaction(Compares, TrimOptionalWrites([.. Success, .. operations]), Failure);
     }
 
     /// <summary>Adds operations that run if any condition is false.</summary>
     public Transaction Else(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(Compares, Success, Fit([.. Failure, .. operations]));
+        return new Transaction(Compares, Success, TrimOptionalWrites([.. Failure, .. operations]));
     }
 
-    private static Operation[] Fit(Operation[] operations) => operations.Length <= OptionalWritesMax
+    private static Operation[] TrimOptionalWrites(Operation[] operations) => operations.Length <= OptionalWritesMax
         ? operations
         : Array.ConvertAll(operations, static operation => (operation as TransactionOperation)?.Fallback ?? operation);
 
     private static bool Expires(Operation? operation) => operation is { HasTimeToLive: true };
 
-    private static bool IsPastRead(Operation? operation) => operation is { ReadsPast: true };
+    private static bool IsHistoryRead(Operation? operation) => operation is { ReadsHistory: true };
 
     private static long PutBytes(IReadOnlyList<Operation> operations)
     {

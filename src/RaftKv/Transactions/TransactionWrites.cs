@@ -6,10 +6,10 @@ namespace RaftKv;
 internal static class TransactionWrites
 {
     /// <summary>Whether the operation writes regardless of how its conditions evaluate.</summary>
-    public static bool AreCertain(Operation operation) => operation switch
+    public static bool AlwaysWrites(Operation operation) => operation switch
     {
         TransactionOperation { Transaction: var nested } =>
-            nested.Success.Any(AreCertain) && (nested.Compares.Count == 0 || nested.Failure.Any(AreCertain)),
+            nested.Success.Any(AlwaysWrites) && (nested.Compares.Count == 0 || nested.Failure.Any(AlwaysWrites)),
         _ => operation is not RangeOperation,
     };
 }

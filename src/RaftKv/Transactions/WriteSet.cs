@@ -15,7 +15,7 @@ internal sealed class WriteSet
     private const int HashedKeysMax = 1024;
 
     private readonly SortedSet<ReadOnlyMemory<byte>> _puts = new(KeyOrder.Instance);
-    private readonly KeyCover _deletes = new();
+    private readonly KeyRangeSet _deletes = new();
 
     public static void Check(Transaction transaction)
     {
@@ -75,7 +75,7 @@ internal sealed class WriteSet
             switch (operation)
             {
                 case PutOperation put:
-                    Refuse(put.Key, !set._puts.Add(put.Key) || set._deletes.Contains(put.Key));
+                    ThrowIfDuplicate(put.Key, !set._puts.Add(put.Key) || set._deletes.Contains(put.Key));
                     break;
                 case DeleteOperation delete:
                     set.RequireNoPut(delete.Keys);
@@ -91,16 +91,16 @@ internal sealed class WriteSet
 
     private void Include(WriteSet success, WriteSet failure)
     {
-        Require(success);
-        Require(failure);
+        RequireDisjoint(success);
+        RequireDisjoint(failure);
         Add(success);
         Add(failure);
     }
 
-    private void Require(WriteSet other)
+    private void RequireDisjoint(WriteSet other)
     {
         foreach (ReadOnlyMemory<byte> key in other._puts)
-            Refuse(key, _puts.Contains(key) || _deletes.Contains(key));
+            ThrowIfDuplicate(key, _puts.Contains(key) || _deletes.Contains(key));
         foreach (KeyRange range in other._deletes.Ranges)
             RequireNoPut(range);
     }
@@ -117,10 +117,10 @@ internal sealed class WriteSet
         if (_puts.Count == 0 || KeyOrder.Instance.Compare(_puts.Max, deleted.Start) < 0)
             return;
         ReadOnlyMemory<byte> next = _puts.GetViewBetween(deleted.Start, _puts.Max).Min;
-        Refuse(next, deleted.Contains(next.Span));
+        ThrowIfDuplicate(next, deleted.Contains(next.Span));
     }
 
-    private static void Refuse(ReadOnlyMemory<byte> key, bool isWrittenTwice)
+    private static void ThrowIfDuplicate(ReadOnlyMemory<byte> key, bool isWrittenTwice)
     {
         if (isWrittenTwice)
         {

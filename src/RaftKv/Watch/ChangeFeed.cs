@@ -10,30 +10,30 @@ namespace RaftKv.Watch;
 internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvider time, KeyRange keys, WatchOptions options)
 {
     // Fixed when the watch is created, so that changes made before the enumeration starts are not missed.
-    private readonly long _from = options.FromRevision == 0 ? signal.Revision + 1 : options.FromRevision;
+    private readonly long _fromRevision = options.FromRevision == 0 ? signal.Revision + 1 : options.FromRevision;
 
     /// <param name="cancellationToken">Ends the feed with <see cref="OperationCanceledException"/>.</param>
     /// <exception cref="CompactedException">The next revision is no longer in the history.</exception>
     public async IAsyncEnumerable<WatchBatch> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        Watcher watcher = new(keys, options, _from);
-        hub.Join(watcher);
+        Watcher watcher = new(keys, options, _fromRevision);
+        hub.Register(watcher);
         try
         {
             while (true)
             {
-                if (await hub.UntilNewsAsync(watcher, cancellationToken).ConfigureAwait(false) is { } closedBy)
-                    throw closedBy;
-                long known = signal.Revision;
+                if (await hub.WaitForChangesAsync(watcher, cancellationToken).ConfigureAwait(false) is { } closeReason)
+                    throw closeReason;
+                long storeRevision = signal.Revision;
                 WatchBatch batch = await ReadAsync(watcher, cancellationToken).ConfigureAwait(false);
-                if (batch.Events.Count > 0 || (options.ReportsProgress && watcher.Next > known))
+                if (batch.Events.Count > 0 || (options.ReportsProgress && watcher.NextRevision > storeRevision))
                     yield return batch;
                 cancellationToken.ThrowIfCancellationRequested();
             }
         }
         finally
         {
-            hub.Leave(watcher);
+            hub.Unregister(watcher);
         }
     }
 
@@ -48,8 +48,8 @@ internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvid
             }
             catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
             {
-                if (await signal.PauseAsync(WatchHub.RepairPause, time).ConfigureAwait(false) is { } closedBy)
-                    throw closedBy;
+                if (await signal.PauseAsync(WatchHub.RepairRetryDelay, time).ConfigureAwait(false) is { } closeReason)
+                    throw closeReason;
                 cancellationToken.ThrowIfCancellationRequested();
             }
         }

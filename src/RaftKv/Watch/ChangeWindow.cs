@@ -10,11 +10,11 @@ namespace RaftKv.Watch;
 /// <param name="bytesMax">The size limit. The oldest revisions are evicted first.</param>
 internal sealed class ChangeWindow(long bytesMax)
 {
-    private readonly LinkedList<WindowPart> _parts = new();
+    private readonly LinkedList<ChangeSegment> _parts = new();
     private long _bytes;
 
     // The last batch, for reuse: watches of the same keys wake together and read one after another. Cleared when the window advances.
-    private (Watcher? For, long From, WatchBatch? Batch) _last;
+    private (Watcher? For, long From, WatchBatch? Batch) _lastBatch;
 
     /// <summary>The first revision that is covered.</summary>
     public long Start => _parts.First?.Value.Start ?? End;
@@ -29,18 +29,18 @@ internal sealed class ChangeWindow(long bytesMax)
     public void Restart(long end)
     {
         _parts.Clear();
-        (_bytes, End, _last) = (0, end, default);
+        (_bytes, End, _lastBatch) = (0, end, default);
     }
 
     /// <summary>Appends changes that were read starting at <see cref="End"/>.</summary>
     /// <returns>The changes.</returns>
-    public IReadOnlyList<WatchEvent> Append(ChangeBatch read, WatchCover cover)
+    public IReadOnlyList<WatchEvent> Append(ChangeBatch batch, WatchCoverage coverage)
     {
-        WindowPart part = new(read, End, read.NextRevision, cover);
-        long before = _parts.Last?.Value.Bytes ?? 0;
-        bool isGathered = _parts.Last?.Value.TryAppend(part, bytesMax / 16) == true;
-        _bytes += isGathered ? _parts.Last!.Value.Bytes - before : _parts.AddLast(part).Value.Bytes;
-        (End, _last) = (part.End, default);
+        ChangeSegment part = new(batch, End, batch.NextRevision, coverage);
+        long bytesBefore = _parts.Last?.Value.Bytes ?? 0;
+        bool isMerged = _parts.Last?.Value.TryAppend(part, bytesMax / 16) == true;
+        _bytes += isMerged ? _parts.Last!.Value.Bytes - bytesBefore : _parts.AddLast(part).Value.Bytes;
+        (End, _lastBatch) = (part.End, default);
         while (_bytes > bytesMax)
         {
             _bytes -= _parts.First!.Value.Bytes;
@@ -51,10 +51,10 @@ internal sealed class ChangeWindow(long bytesMax)
 
     /// <summary>Prepends changes that were read up to <see cref="Start"/>, if there is room.</summary>
     /// <returns>Whether the changes were added.</returns>
-    public bool TryPrepend(ChangeBatch read, long from, WatchCover cover)
+    public bool TryPrepend(ChangeBatch batch, long from, WatchCoverage coverage)
     {
-        WindowPart part = new(read, from, Start, cover);
-        if (read.NextRevision < Start || part.Bytes > BytesLeft)
+        ChangeSegment part = new(batch, from, Start, coverage);
+        if (batch.NextRevision < Start || part.Bytes > BytesLeft)
             return false;
         _parts.AddFirst(part);
         _bytes += part.Bytes;
@@ -65,38 +65,38 @@ internal sealed class ChangeWindow(long bytesMax)
     /// <returns>The batch, which other watches may share. Null if the window does not cover the watch's revision or keys.</returns>
     public WatchBatch? Collect(Watcher watcher)
     {
-        if (_last.From == watcher.Next && _last.For?.IsLike(watcher) == true)
-            return _last.Batch;
+        if (_lastBatch.From == watcher.NextRevision && _lastBatch.For?.CanShareBatchWith(watcher) == true)
+            return _lastBatch.Batch;
         List<WatchEvent> events = [];
         long next = Collect(watcher, events);
         if (next == 0)
             return null;
-        _last = (watcher, watcher.Next, new WatchBatch { Revision = next - 1, Events = events.AsReadOnly() });
-        return _last.Batch;
+        _lastBatch = (watcher, watcher.NextRevision, new WatchBatch { Revision = next - 1, Events = events.AsReadOnly() });
+        return _lastBatch.Batch;
     }
 
     // Returns the next revision to read, or 0 if the window does not cover the watch.
     private long Collect(Watcher watcher, List<WatchEvent> events)
     {
-        if (watcher.Next < Start || watcher.Next >= End)
+        if (watcher.NextRevision < Start || watcher.NextRevision >= End)
             return 0;
         bool needsPrevious = watcher.Options.IncludePrevious;
         long bytes = 0;
-        long last = 0;
-        LinkedListNode<WindowPart> at = _parts.Last!;
-        while (at.Value.Start > watcher.Next)
-            at = at.Previous!;
-        for (LinkedListNode<WindowPart>? place = at; place is not null; place = place.Next)
+        long lastRevision = 0;
+        LinkedListNode<ChangeSegment> firstNode = _parts.Last!;
+        while (firstNode.Value.Start > watcher.NextRevision)
+            firstNode = firstNode.Previous!;
+        for (LinkedListNode<ChangeSegment>? node = firstNode; node is not null; node = node.Next)
         {
-            if (!place.Value.Cover.Covers(watcher))
-                return place == at ? 0 : place.Value.Start;
-            foreach (WatchEvent change in place.Value.Of(watcher.Keys, watcher.Next))
+            if (!node.Value.Coverage.Covers(watcher))
+                return node == firstNode ? 0 : node.Value.Start;
+            foreach (WatchEvent change in node.Value.ChangesIn(watcher.Keys, watcher.NextRevision))
             {
-                if (bytes >= watcher.Options.BatchBytesMax && change.Revision != last)
-                    return last + 1;
-                last = change.Revision;
+                if (bytes >= watcher.Options.BatchBytesMax && change.Revision != lastRevision)
+                    return lastRevision + 1;
+                lastRevision = change.Revision;
                 bytes += change.Key.Length + (change.Current?.Value.Length ?? 0) + (needsPrevious ? change.Previous?.Value.Length ?? 0 : 0);
-                if (watcher.Wants(change))
+                if (watcher.Accepts(change))
                     events.Add(needsPrevious || change.Previous is null ? change : change.WithoutPrevious);
             }
         }

@@ -13,28 +13,28 @@ internal sealed class RangeTree
     private Node? _root;
 
     /// <summary>The total number of nodes that searches have visited.</summary>
-    public long Steps { get; private set; }
+    public long VisitedNodes { get; private set; }
 
     /// <summary>Adds a group. No other group in the tree may have the same range.</summary>
-    public void Add(WatchGroup group)
+    public void Add(WatcherGroup group)
     {
         (Node? before, Node? after) = Split(_root, group.Keys);
         _root = Join(Join(before, new Node(group, _priorities.Next(int.MaxValue))), after);
     }
 
-    public void Remove(WatchGroup group) => _root = Remove(_root!, group);
+    public void Remove(WatcherGroup group) => _root = Remove(_root!, group);
 
     public void Clear() => _root = null;
 
     /// <summary>Collects the groups whose ranges contain a key.</summary>
-    public void Find(ReadOnlySpan<byte> key, List<WatchGroup> found) => Find(_root, key, found);
+    public void Find(ReadOnlySpan<byte> key, List<WatcherGroup> found) => Find(_root, key, found);
 
-    private void Find(Node? node, ReadOnlySpan<byte> key, List<WatchGroup> found)
+    private void Find(Node? node, ReadOnlySpan<byte> key, List<WatcherGroup> found)
     {
         for (; node is not null; node = node.Right)
         {
-            Steps++;
-            if (node.Furthest.End is { } end && end.Span.SequenceCompareTo(key) <= 0)
+            VisitedNodes++;
+            if (node.MaxEndRange.End is { } end && end.Span.SequenceCompareTo(key) <= 0)
                 return;
             Find(node.Left, key, found);
             if (node.Group.Keys.Start.Span.SequenceCompareTo(key) > 0)
@@ -44,22 +44,22 @@ internal sealed class RangeTree
         }
     }
 
-    private static Node? Remove(Node node, WatchGroup group)
+    private static Node? Remove(Node node, WatcherGroup group)
     {
         if (node.Group == group)
             return Join(node.Left, node.Right);
         return Compare(group.Keys, node.Group.Keys) < 0
-            ? node.With(Remove(node.Left!, group), node.Right)
-            : node.With(node.Left, Remove(node.Right!, group));
+            ? node.SetChildren(Remove(node.Left!, group), node.Right)
+            : node.SetChildren(node.Left, Remove(node.Right!, group));
     }
 
-    private static (Node? Before, Node? After) Split(Node? node, KeyRange at)
+    private static (Node? Before, Node? After) Split(Node? node, KeyRange pivot)
     {
         if (node is null)
             return default;
-        bool isAfter = Compare(at, node.Group.Keys) < 0;
-        (Node? before, Node? after) = Split(isAfter ? node.Left : node.Right, at);
-        return isAfter ? (before, node.With(after, node.Right)) : (node.With(node.Left, before), after);
+        bool isAfter = Compare(pivot, node.Group.Keys) < 0;
+        (Node? before, Node? after) = Split(isAfter ? node.Left : node.Right, pivot);
+        return isAfter ? (before, node.SetChildren(after, node.Right)) : (node.SetChildren(node.Left, before), after);
     }
 
     private static Node? Join(Node? before, Node? after)
@@ -67,8 +67,8 @@ internal sealed class RangeTree
         if (before is null || after is null)
             return before ?? after;
         return before.Priority > after.Priority
-            ? before.With(before.Left, Join(before.Right, after))
-            : after.With(Join(before, after.Left), after.Right);
+            ? before.SetChildren(before.Left, Join(before.Right, after))
+            : after.SetChildren(Join(before, after.Left), after.Right);
     }
 
     private static int Compare(KeyRange left, KeyRange right) =>
@@ -76,11 +76,13 @@ internal sealed class RangeTree
 
     // An unbounded end sorts after every other end.
     private static int CompareEnds(KeyRange left, KeyRange right) =>
-        left.End is { } one && right.End is { } other ? one.Span.SequenceCompareTo(other.Span) : right.End.HasValue.CompareTo(left.End.HasValue);
+        left.End is { } leftEnd && right.End is { } rightEnd
+            ? leftEnd.Span.SequenceCompareTo(rightEnd.Span)
+            : right.End.HasValue.CompareTo(left.End.HasValue);
 
-    private sealed class Node(WatchGroup group, int priority)
+    private sealed class Node(WatcherGroup group, int priority)
     {
-        public WatchGroup Group { get; } = group;
+        public WatcherGroup Group { get; } = group;
 
         public int Priority => priority;
 
@@ -89,16 +91,16 @@ internal sealed class RangeTree
         public Node? Right { get; private set; }
 
         /// <summary>The range with the highest end in this subtree.</summary>
-        public KeyRange Furthest { get; private set; } = group.Keys;
+        public KeyRange MaxEndRange { get; private set; } = group.Keys;
 
-        public Node With(Node? left, Node? right)
+        public Node SetChildren(Node? left, Node? right)
         {
             (Left, Right) = (left, right);
-            Furthest = Later(Later(Group.Keys, left), right);
+            MaxEndRange = MaxByEnd(MaxByEnd(Group.Keys, left), right);
             return this;
         }
 
-        private static KeyRange Later(KeyRange keys, Node? child) =>
-            child is not null && CompareEnds(child.Furthest, keys) > 0 ? child.Furthest : keys;
+        private static KeyRange MaxByEnd(KeyRange keys, Node? child) =>
+            child is not null && CompareEnds(child.MaxEndRange, keys) > 0 ? child.MaxEndRange : keys;
     }
 }

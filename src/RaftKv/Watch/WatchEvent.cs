@@ -16,7 +16,7 @@ public enum WatchEventKind : byte
 /// <summary>One change of one key.</summary>
 public sealed class WatchEvent
 {
-    private WatchEvent? _bare;
+    private WatchEvent? _withoutPrevious;
 
     /// <summary>The kind of change.</summary>
     public required WatchEventKind Kind { get; init; }
@@ -37,7 +37,7 @@ public sealed class WatchEvent
     public KeyValue? Previous { get; init; }
 
     /// <summary>A copy without the previous pair, for watches that did not request it.</summary>
-    internal WatchEvent WithoutPrevious => _bare ??= new WatchEvent { Kind = Kind, Key = Key, Revision = Revision, Current = Current };
+    internal WatchEvent WithoutPrevious => _withoutPrevious ??= new WatchEvent { Kind = Kind, Key = Key, Revision = Revision, Current = Current };
 
     internal static WatchEventKind KindOf(ChangeKind kind) => kind == ChangeKind.Put ? WatchEventKind.Put : WatchEventKind.Delete;
 
@@ -47,7 +47,7 @@ public sealed class WatchEvent
         Kind = KindOf(change.Kind),
         Key = change.Current.Key,
         Revision = change.Revision,
-        Current = change.Kind == ChangeKind.Put ? Queries.Pair(change.Current) : null,
-        Previous = change.Previous is null ? null : Queries.Pair(change.Previous),
+        Current = change.Kind == ChangeKind.Put ? Queries.ToPair(change.Current) : null,
+        Previous = change.Previous is null ? null : Queries.ToPair(change.Previous),
     };
 }

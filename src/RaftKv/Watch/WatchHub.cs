@@ -13,11 +13,11 @@ namespace RaftKv.Watch;
 /// <param name="signal">Signals the store's current revision.</param>
 /// <param name="memory">Limits the size of the window, and the memory for one revision.</param>
 /// <param name="time">The clock.</param>
-/// <param name="waiting">Controls whether woken watches continue inline.</param>
-internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreMemory memory, TimeProvider time, TaskCreationOptions waiting)
+/// <param name="waiterOptions">Controls whether woken watches continue inline.</param>
+internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreMemory memory, TimeProvider time, TaskCreationOptions waiterOptions)
 {
     /// <summary>The retry interval while the member's state is being rebuilt.</summary>
-    public static readonly TimeSpan RepairPause = TimeSpan.FromMilliseconds(200);
+    public static readonly TimeSpan RepairRetryDelay = TimeSpan.FromMilliseconds(200);
 
     private const long ReadBytesMax = 1024 * 1024;
 
@@ -25,21 +25,21 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     private readonly WatchIndex _index = new();
     private readonly ChangeWindow _window = new(memory.WatchCacheBytes);
     private readonly HashSet<WatchSet> _sets = [];
-    private int _watches;
-    private WatchCover _cover = WatchCover.None;
+    private int _watchCount;
+    private WatchCoverage _coverage = WatchCoverage.None;
     private bool _isFollowing;
     private MvccStore? _store;
-    private KeyPages? _pages;
-    private long _reads;
+    private ChangedKeysCache? _pages;
+    private long _readCount;
 
     // The oldest revision to which the cache of recent changes can be extended. Older changes would exceed its size limit.
-    private long _unreachable;
+    private long _oldestCacheable;
 
     /// <summary>The number of active watches.</summary>
-    public int Watches => Volatile.Read(ref _watches);
+    public int WatchCount => Volatile.Read(ref _watchCount);
 
     /// <summary>The number of history reads, both shared and for single watches.</summary>
-    public long Reads => Volatile.Read(ref _reads);
+    public long ReadCount => Volatile.Read(ref _readCount);
 
     // The largest revision that is read once for all watches. A larger one would be evicted from the window immediately.
     private long SharedRevisionBytesMax => Math.Max(memory.WatchCacheBytes, 4 * ReadBytesMax);
@@ -48,7 +48,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     public void Restart(long revision)
     {
         lock (_lock)
-            Forget(Math.Min(_window.End, revision + 1));
+            ResetWindow(Math.Min(_window.End, revision + 1));
     }
 
     public void Open(WatchSet set)
@@ -64,7 +64,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     }
 
     /// <summary>Called when the store is closed. Wakes all sets, including those that have no watch.</summary>
-    public void End()
+    public void OnStoreClosed()
     {
         WatchSet[] sets;
         lock (_lock)
@@ -73,27 +73,27 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             set.Wake(null);
     }
 
-    public void Join(Watcher watcher)
+    public void Register(Watcher watcher)
     {
         // If the watch starts after the compacted revision, it may keep reading from the window even after a later compaction.
-        watcher.HasBegun = watcher.Next > reader.CompactedRevision;
+        watcher.HasStarted = watcher.NextRevision > reader.CompactedRevision;
         lock (_lock)
         {
-            _watches++;
-            _cover = _cover.With(watcher);
+            _watchCount++;
+            _coverage = _coverage.Including(watcher);
         }
     }
 
     /// <summary>Copies the changes that a compaction is about to remove into the window, as far as they fit. Runs on the apply thread.</summary>
     public void ReadBeforeCompaction(MvccStore store)
     {
-        if (Watches == 0)
+        if (WatchCount == 0)
             return;
         List<Watcher> woken = [];
         try
         {
-            for (long left = SharedRevisionBytesMax; left > 0 && IsBehind(store) && TryAdvance(store, woken);)
-                left -= ReadBytesMax;
+            for (long bytesLeft = SharedRevisionBytesMax; bytesLeft > 0 && IsBehind(store) && TryAdvance(store, woken);)
+                bytesLeft -= ReadBytesMax;
         }
         catch (StorageException)
         {
@@ -113,59 +113,61 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             watcher.Wake();
     }
 
-    public void Leave(Watcher watcher)
+    public void Unregister(Watcher watcher)
     {
         lock (_lock)
         {
-            if (--_watches > 0)
+            if (--_watchCount > 0)
                 return;
-            Forget(_window.End);
-            (_cover, _pages) = (WatchCover.None, null);
+            ResetWindow(_window.End);
+            (_coverage, _pages) = (WatchCoverage.None, null);
         }
     }
 
-    /// <summary>Completes when a watch may have changes. <see cref="Watcher.Next"/> is advanced past revisions that do not match the watch.</summary>
+    /// <summary>
+    /// Completes when a watch may have changes. <see cref="Watcher.NextRevision"/> is advanced past revisions that do not match the watch.
+    /// </summary>
     /// <returns>The reason why the store is closed, or null while it is open.</returns>
-    public async Task<Exception?> UntilNewsAsync(Watcher watcher, CancellationToken cancellationToken)
+    public async Task<Exception?> WaitForChangesAsync(Watcher watcher, CancellationToken cancellationToken)
     {
-        watcher.Waiting = new TaskCompletionSource(waiting);
+        watcher.WakeSignal = new TaskCompletionSource(waiterOptions);
         if (TryWait(watcher))
         {
             try
             {
-                await watcher.Waiting.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+                await watcher.WakeSignal.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
             finally
             {
                 StopWaiting(watcher);
             }
         }
-        return signal.ClosedBy;
+        return signal.CloseReason;
     }
 
     /// <summary>
-    /// Registers a watch to be woken when it may have changes. <see cref="Watcher.Next"/> is advanced past revisions that do not match it.
+    /// Registers a watch to be woken when it may have changes. <see cref="Watcher.NextRevision"/> is advanced past revisions that do not match it.
     /// </summary>
     /// <returns>Whether the watch is now waiting. False if it may already have changes, the store is closed, or the member is a witness.</returns>
     public bool TryWait(Watcher watcher)
     {
-        bool begins;
-        bool waits;
+        bool startsFollowing;
+        bool isWaiting;
         lock (_lock)
         {
-            if (signal.ClosedBy is not null || reader.IsWitness)
+            if (signal.CloseReason is not null || reader.IsWitness)
                 return false;
-            begins = !_isFollowing;
+            startsFollowing = !_isFollowing;
             _isFollowing = true;
-            if (begins && _window.End <= signal.Revision)
-                Forget(signal.Revision + 1);
-            waits = watcher.Next >= _window.End;
-            if (waits)
+            if (startsFollowing && _window.End <= signal.Revision)
+                ResetWindow(signal.Revision + 1);
+            isWaiting = watcher.NextRevision >= _window.End;
+            if (isWaiting)
                 _index.Add(watcher);
         }
-        if (begins)
+        if (startsFollowing)
             _ = FollowAsync();
-        return waits;
+        return isWaiting;
     }
 
     public void StopWaiting(Watcher watcher)
@@ -180,20 +182,20 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         lock (_lock)
         {
-            bool waited = watcher.Place.List is not null;
+            bool wasWaiting = watcher.ListNode.List is not null;
             _index.Remove(watcher);
-            watcher.Next = next;
-            return waited;
+            watcher.NextRevision = next;
+            return wasWaiting;
         }
     }
 
     /// <summary>Returns the revision up to which all given watches have received their changes, or 0 if any of them has unread changes.</summary>
-    public long Reached(IEnumerable<Watcher> watchers)
+    public long DeliveredRevision(IEnumerable<Watcher> watchers)
     {
         lock (_lock)
         {
             long end = _isFollowing ? _window.End : signal.Revision + 1;
-            return watchers.Any(watcher => watcher.Place.List is null || watcher.Next > end) ? 0 : end - 1;
+            return watchers.Any(watcher => watcher.ListNode.List is null || watcher.NextRevision > end) ? 0 : end - 1;
         }
     }
 
@@ -204,9 +206,9 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         // Most watches find their changes in the window, and need not access the store.
         WatchBatch? batch;
         lock (_lock)
-            batch = watcher.HasBegun && reader.Serves(_store) ? _window.Collect(watcher) : null;
+            batch = watcher.HasStarted && reader.CanServe(_store) ? _window.Collect(watcher) : null;
         batch ??= ReadStore(watcher);
-        (watcher.Next, watcher.HasBegun) = (batch.Revision + 1, true);
+        (watcher.NextRevision, watcher.HasStarted) = (batch.Revision + 1, true);
         return batch;
     }
 
@@ -220,43 +222,45 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         // A new watch is rejected for a compacted revision, even if the window still has it. A running watch may use the window, so that it misses
         // nothing. A new watch also bypasses the window at the compacted revision itself, whose previous values were discarded.
-        bool isGone = !watcher.HasBegun && watcher.Next <= store.CompactedRevision;
-        KeyPages? pages;
+        bool isCompacted = !watcher.HasStarted && watcher.NextRevision <= store.CompactedRevision;
+        ChangedKeysCache? pages;
         lock (_lock)
         {
-            Know(store);
-            if (watcher.Next < _window.Start)
-                ReachBack(store, watcher.Next);
-            if (!isGone && _window.Collect(watcher) is { } batch)
+            ResetIfReplaced(store);
+            if (watcher.NextRevision < _window.Start)
+                ExtendWindowBack(store, watcher.NextRevision);
+            if (!isCompacted && _window.Collect(watcher) is { } batch)
                 return batch;
-            pages = _watches > 1 && memory.WatchCacheBytes >= KeyPage.BytesUsual ? _pages ??= new KeyPages(memory.WatchCacheBytes) : null;
+            pages = _watchCount > 1 && memory.WatchCacheBytes >= ChangedKeysPage.BytesTarget
+                ? _pages ??= new ChangedKeysCache(memory.WatchCacheBytes)
+                : null;
         }
         using MvccReadTransaction view = store.BeginRead();
-        CatchUp alone = new(view, watcher, memory.AnswerBytes);
-        WatchBatch read = alone.Read(pages);
-        Interlocked.Add(ref _reads, alone.Walks);
-        return read;
+        WatchHistoryReader historyReader = new(view, watcher, memory.AnswerBytes);
+        WatchBatch changes = historyReader.Read(pages);
+        Interlocked.Add(ref _readCount, historyReader.ScanCount);
+        return changes;
     });
 
     // Follows the store until no watch remains, or until an error occurs that each watch must see. The next watch that waits restarts it.
     private async Task FollowAsync()
     {
         List<Watcher> woken = [];
-        bool goesOn = true;
-        while (goesOn)
+        bool keepsRunning = true;
+        while (keepsRunning)
         {
             long restarts = signal.Restarts;
             long end;
             lock (_lock)
                 end = _window.End;
-            bool isClosed = await signal.ReachAsync(end, restarts, default).ConfigureAwait(false) is not null;
-            goesOn = !isClosed && await TryAdvanceAsync(woken).ConfigureAwait(false);
+            bool isClosed = await signal.WaitForRevisionAsync(end, restarts, default).ConfigureAwait(false) is not null;
+            keepsRunning = !isClosed && await TryAdvanceAsync(woken).ConfigureAwait(false);
             lock (_lock)
             {
-                if (!goesOn)
+                if (!keepsRunning)
                     _index.TakeAll(_window.End, woken);
-                goesOn &= _watches > 0;
-                _isFollowing = goesOn;
+                keepsRunning &= _watchCount > 0;
+                _isFollowing = keepsRunning;
             }
             foreach (Watcher watcher in woken)
                 watcher.Wake();
@@ -272,7 +276,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
         catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
         {
-            return await signal.PauseAsync(RepairPause, time).ConfigureAwait(false) is null;
+            return await signal.PauseAsync(RepairRetryDelay, time).ConfigureAwait(false) is null;
         }
         catch (Exception)
         {
@@ -285,69 +289,69 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         lock (_lock)
         {
-            Know(store);
-            if (_watches == 0)
+            ResetIfReplaced(store);
+            if (_watchCount == 0)
                 return true;
-            ChangeBatch read = Read(store, _cover.From(_window.End, ReadBytesMax, SharedRevisionBytesMax));
-            if (read.Status == RevisionStatus.Compacted)
+            ChangeBatch changes = Read(store, _coverage.QueryFrom(_window.End, ReadBytesMax, SharedRevisionBytesMax));
+            if (changes.Status == RevisionStatus.Compacted)
                 return false;
-            if (read.NextRevision > _window.End)
-                _index.TakeAttentive(woken);
-            foreach (WatchEvent change in _window.Append(read, _cover))
-                _index.Take(change, woken);
-            if (read.IsNextTooLarge)
-                PassLargeRevision(store, woken);
+            if (changes.NextRevision > _window.End)
+                _index.TakeProgressWatchers(woken);
+            foreach (WatchEvent change in _window.Append(changes, _coverage))
+                _index.TakeMatching(change, woken);
+            if (changes.IsNextTooLarge)
+                SkipLargeRevision(store, woken);
             return true;
         }
     }
 
     // Skips a revision that is too large for the window. Only its keys are read, to wake the matching watches, which then read it themselves.
-    private void PassLargeRevision(MvccStore store, List<Watcher> woken)
+    private void SkipLargeRevision(MvccStore store, List<Watcher> woken)
     {
-        long large = _window.End;
+        long largeRevision = _window.End;
         using MvccReadTransaction view = store.BeginRead();
-        if (large < view.CompactedRevision)
+        if (largeRevision < view.CompactedRevision)
             return;
-        _index.TakeAttentive(woken);
-        view.VisitChanges(large, (revision, kind, key) =>
+        _index.TakeProgressWatchers(woken);
+        view.VisitChanges(largeRevision, (revision, kind, key) =>
         {
-            if (revision == large)
-                _index.Take(new WatchEvent { Kind = WatchEvent.KindOf(kind), Key = key.ToArray(), Revision = revision }, woken);
-            return revision == large;
+            if (revision == largeRevision)
+                _index.TakeMatching(new WatchEvent { Kind = WatchEvent.KindOf(kind), Key = key.ToArray(), Revision = revision }, woken);
+            return revision == largeRevision;
         });
-        Forget(large + 1);
+        ResetWindow(largeRevision + 1);
     }
 
     // Discards cached changes if the store was replaced, because the new store may have different changes at the same revisions.
-    private void Know(MvccStore store)
+    private void ResetIfReplaced(MvccStore store)
     {
         if (_store != store)
         {
-            Forget(Math.Min(_window.End, store.Revision + 1));
+            ResetWindow(Math.Min(_window.End, store.Revision + 1));
             (_store, _pages) = (store, null);
         }
     }
 
-    private void Forget(long end)
+    private void ResetWindow(long end)
     {
         _window.Restart(end);
-        _unreachable = 0;
+        _oldestCacheable = 0;
     }
 
     // Extends the window backward for a lagging watch. Many watches often resume together from about the same revision, as after a restart.
-    private void ReachBack(MvccStore store, long from)
+    private void ExtendWindowBack(MvccStore store, long from)
     {
-        bool isShared = _watches > 1 && _window.BytesLeft > memory.WatchCacheBytes / 2;
-        if (!isShared || from < _unreachable || from < store.CompactedRevision)
+        bool isShared = _watchCount > 1 && _window.BytesLeft > memory.WatchCacheBytes / 2;
+        if (!isShared || from < _oldestCacheable || from < store.CompactedRevision)
             return;
-        ChangeBatch read = Read(store, _cover.From(from, _window.BytesLeft, SharedRevisionBytesMax));
-        if (!_window.TryPrepend(read, from, _cover))
-            _unreachable = read.NextRevision + (read.IsNextTooLarge ? 1 : 0);
+        ChangeBatch changes = Read(store, _coverage.QueryFrom(from, _window.BytesLeft, SharedRevisionBytesMax));
+        if (!_window.TryPrepend(changes, from, _coverage))
+            _oldestCacheable = changes.NextRevision + (changes.IsNextTooLarge ? 1 : 0);
     }
 
     private ChangeBatch Read(MvccStore store, ChangeQuery query)
     {
-        Interlocked.Increment(ref _reads);
+        Interlocked.Increment(ref _readCount);
         using MvccReadTransaction snapshot = store.BeginRead();
         return snapshot.ReadChanges(query);
     }

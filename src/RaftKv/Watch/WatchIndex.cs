@@ -6,98 +6,98 @@ namespace RaftKv.Watch;
 /// </summary>
 internal sealed class WatchIndex
 {
-    private readonly Dictionary<WatchName, WatchGroup> _groups = [];
+    private readonly Dictionary<WatchRangeKey, WatcherGroup> _groups = [];
     private readonly RangeTree _ranges = new();
-    private readonly List<WatchGroup> _found = [];
+    private readonly List<WatcherGroup> _matches = [];
 
     // The watches that report progress. Every revision wakes them.
-    private readonly LinkedList<Watcher> _attentive = new();
+    private readonly LinkedList<Watcher> _progressWatchers = new();
 
-    /// <inheritdoc cref="RangeTree.Steps"/>
-    public long Steps => _ranges.Steps;
+    /// <inheritdoc cref="RangeTree.VisitedNodes"/>
+    public long VisitedNodes => _ranges.VisitedNodes;
 
     public void Add(Watcher watcher)
     {
         if (watcher.Options.ReportsProgress)
-            _attentive.AddLast(watcher.Place);
+            _progressWatchers.AddLast(watcher.ListNode);
         else
-            GroupOf(watcher).Watchers.AddLast(watcher.Place);
+            GroupOf(watcher).Watchers.AddLast(watcher.ListNode);
     }
 
     /// <summary>Removes a watch, if it is in the index.</summary>
     public void Remove(Watcher watcher)
     {
-        if (watcher.Place.List is not { } waiting)
+        if (watcher.ListNode.List is not { } waiting)
             return;
-        waiting.Remove(watcher.Place);
-        if (waiting.Count == 0 && waiting != _attentive)
-            Remove(_groups[watcher.Name]);
+        waiting.Remove(watcher.ListNode);
+        if (waiting.Count == 0 && waiting != _progressWatchers)
+            Remove(_groups[watcher.RangeKey]);
     }
 
     /// <summary>Removes the watches that a change matches, and advances each to the change's revision.</summary>
-    public void Take(WatchEvent change, List<Watcher> taken)
+    public void TakeMatching(WatchEvent change, List<Watcher> taken)
     {
-        if (_groups.TryGetValue(WatchName.Of(change.Key), out WatchGroup? single))
-            _found.Add(single);
-        _ranges.Find(change.Key.Span, _found);
-        foreach (WatchGroup group in _found)
-            Take(group, change, taken);
-        _found.Clear();
+        if (_groups.TryGetValue(WatchRangeKey.Of(change.Key), out WatcherGroup? single))
+            _matches.Add(single);
+        _ranges.Find(change.Key.Span, _matches);
+        foreach (WatcherGroup group in _matches)
+            TakeMatching(group, change, taken);
+        _matches.Clear();
     }
 
     /// <summary>Removes the watches that report progress, and adds them to the list.</summary>
-    public void TakeAttentive(List<Watcher> taken)
+    public void TakeProgressWatchers(List<Watcher> taken)
     {
-        taken.AddRange(_attentive);
-        _attentive.Clear();
+        taken.AddRange(_progressWatchers);
+        _progressWatchers.Clear();
     }
 
     /// <summary>Removes all watches, and advances each to at least the given revision.</summary>
     public void TakeAll(long revision, List<Watcher> taken)
     {
         int first = taken.Count;
-        TakeAttentive(taken);
-        foreach (WatchGroup group in _groups.Values)
+        TakeProgressWatchers(taken);
+        foreach (WatcherGroup group in _groups.Values)
         {
             taken.AddRange(group.Watchers);
             group.Watchers.Clear();
         }
         foreach (Watcher watcher in taken.Skip(first))
-            watcher.Next = Math.Max(watcher.Next, revision);
+            watcher.NextRevision = Math.Max(watcher.NextRevision, revision);
         _groups.Clear();
         _ranges.Clear();
     }
 
-    private void Take(WatchGroup group, WatchEvent change, List<Watcher> taken)
+    private void TakeMatching(WatcherGroup group, WatchEvent change, List<Watcher> taken)
     {
-        for (LinkedListNode<Watcher>? place = group.Watchers.First; place is not null;)
+        for (LinkedListNode<Watcher>? node = group.Watchers.First; node is not null;)
         {
-            Watcher watcher = place.Value;
-            place = place.Next;
-            if (change.Revision < watcher.Next || !watcher.Wants(change))
+            Watcher watcher = node.Value;
+            node = node.Next;
+            if (change.Revision < watcher.NextRevision || !watcher.Accepts(change))
                 continue;
-            watcher.Next = change.Revision;
+            watcher.NextRevision = change.Revision;
             taken.Add(watcher);
             Remove(watcher);
         }
     }
 
-    private WatchGroup GroupOf(Watcher watcher)
+    private WatcherGroup GroupOf(Watcher watcher)
     {
-        WatchName name = watcher.Name;
-        if (_groups.TryGetValue(name, out WatchGroup? known))
-            return known;
-        WatchGroup group = new(name, watcher.Keys);
-        _groups.Add(name, group);
-        if (!name.IsSingle)
+        WatchRangeKey rangeKey = watcher.RangeKey;
+        if (_groups.TryGetValue(rangeKey, out WatcherGroup? existing))
+            return existing;
+        WatcherGroup group = new(rangeKey, watcher.Keys);
+        _groups.Add(rangeKey, group);
+        if (!rangeKey.IsSingle)
             _ranges.Add(group);
         return group;
     }
 
-    private void Remove(WatchGroup group)
+    private void Remove(WatcherGroup group)
     {
-        _groups.Remove(group.Name);
-        if (!group.Name.IsSingle)
+        _groups.Remove(group.RangeKey);
+        if (!group.RangeKey.IsSingle)
             _ranges.Remove(group);
     }
 }

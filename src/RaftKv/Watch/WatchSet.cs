@@ -18,18 +18,18 @@ public sealed class WatchSet : IDisposable
     private readonly RequestRules _rules;
     private readonly RevisionSignal _signal;
     private readonly TimeProvider _time;
-    private readonly TaskCreationOptions _waiting;
+    private readonly TaskCreationOptions _waiterOptions;
     private readonly Lock _lock = new();
     private readonly Dictionary<long, Watcher> _watches = [];
 
     // The watches that may have changes. Each is queued at most once.
     private readonly Queue<Watcher> _woken = [];
-    private TaskCompletionSource? _news;
+    private TaskCompletionSource? _changeSignal;
     private bool _isDisposed;
 
-    internal WatchSet(WatchHub hub, RequestRules rules, RevisionSignal signal, TimeProvider time, TaskCreationOptions waiting)
+    internal WatchSet(WatchHub hub, RequestRules rules, RevisionSignal signal, TimeProvider time, TaskCreationOptions waiterOptions)
     {
-        (_hub, _rules, _signal, _time, _waiting) = (hub, rules, signal, time, waiting);
+        (_hub, _rules, _signal, _time, _waiterOptions) = (hub, rules, signal, time, waiterOptions);
         hub.Open(this);
     }
 
@@ -50,9 +50,9 @@ public sealed class WatchSet : IDisposable
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             if (!_watches.TryAdd(id, watcher))
                 throw new ArgumentException($"The set already has a watch with the ID {id}.", nameof(id));
-            _hub.Join(watcher);
+            _hub.Register(watcher);
         }
-        GoOn(watcher);
+        Rearm(watcher);
     }
 
     /// <summary>Removes a watch.</summary>
@@ -63,7 +63,7 @@ public sealed class WatchSet : IDisposable
         {
             if (!_watches.Remove(id, out Watcher? watcher))
                 return false;
-            End(watcher);
+            Unregister(watcher);
             return true;
         }
     }
@@ -74,10 +74,10 @@ public sealed class WatchSet : IDisposable
     {
         lock (_lock)
         {
-            if (_woken.Count > 0 || _signal.ClosedBy is not null)
+            if (_woken.Count > 0 || _signal.CloseReason is not null)
                 return Task.CompletedTask;
-            _news ??= new TaskCompletionSource(_waiting);
-            return _news.Task.WaitAsync(cancellationToken);
+            _changeSignal ??= new TaskCompletionSource(_waiterOptions);
+            return _changeSignal.Task.WaitAsync(cancellationToken);
         }
     }
 
@@ -112,7 +112,7 @@ public sealed class WatchSet : IDisposable
     public bool TryGetProgress(out long revision)
     {
         lock (_lock)
-            revision = _hub.Reached(_watches.Values);
+            revision = _hub.DeliveredRevision(_watches.Values);
         return revision > 0;
     }
 
@@ -124,7 +124,7 @@ public sealed class WatchSet : IDisposable
         {
             _isDisposed = true;
             foreach (Watcher watcher in _watches.Values)
-                End(watcher);
+                Unregister(watcher);
             _watches.Clear();
         }
     }
@@ -132,25 +132,25 @@ public sealed class WatchSet : IDisposable
     /// <summary>Queues a watch that may have changes, and wakes the consumer. Null only wakes the consumer, when the store is closed.</summary>
     internal void Wake(Watcher? watcher)
     {
-        TaskCompletionSource? news;
+        TaskCompletionSource? signal;
         lock (_lock)
         {
             if (watcher is not null)
                 _woken.Enqueue(watcher);
-            (news, _news) = (_news, null);
+            (signal, _changeSignal) = (_changeSignal, null);
         }
-        news?.TrySetResult();
+        signal?.TrySetResult();
     }
 
     private bool TryTake([NotNullWhen(true)] out Watcher? watcher)
     {
-        if (_signal.ClosedBy is { } reason)
+        if (_signal.CloseReason is { } reason)
             throw reason;
         lock (_lock)
         {
             while (_woken.TryDequeue(out watcher))
             {
-                if (!watcher.IsOver)
+                if (!watcher.IsRemoved)
                     return true;
             }
         }
@@ -160,8 +160,8 @@ public sealed class WatchSet : IDisposable
     // Returns null if the watch had no changes after all.
     private WatchNews? Read(Watcher watcher)
     {
-        long known = _signal.Revision;
-        long from = watcher.Next;
+        long storeRevision = _signal.Revision;
+        long from = watcher.NextRevision;
         WatchBatch batch;
         try
         {
@@ -171,7 +171,7 @@ public sealed class WatchSet : IDisposable
         {
             // Another thread may have replaced the watch with a new one that has the same ID.
             lock (_lock)
-                return !watcher.IsOver && Remove(watcher.Id) ? new WatchNews { Id = watcher.Id, Ended = compacted } : null;
+                return !watcher.IsRemoved && Remove(watcher.Id) ? new WatchNews { Id = watcher.Id, Ended = compacted } : null;
         }
         catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
         {
@@ -184,8 +184,8 @@ public sealed class WatchSet : IDisposable
             Wake(watcher);
             throw;
         }
-        GoOn(watcher);
-        return batch.Events.Count > 0 || (watcher.Options.ReportsProgress && batch.Revision >= known)
+        Rearm(watcher);
+        return batch.Events.Count > 0 || (watcher.Options.ReportsProgress && batch.Revision >= storeRevision)
             ? new WatchNews { Id = watcher.Id, Batch = batch, Source = (watcher, from) }
             : null;
     }
@@ -193,23 +193,23 @@ public sealed class WatchSet : IDisposable
     // Retries a watch while the member's state is being rebuilt. The watch resumes at the same revision.
     private async Task WakeLaterAsync(Watcher watcher)
     {
-        await _signal.PauseAsync(WatchHub.RepairPause, _time).ConfigureAwait(false);
+        await _signal.PauseAsync(WatchHub.RepairRetryDelay, _time).ConfigureAwait(false);
         Wake(watcher);
     }
 
-    private void GoOn(Watcher watcher)
+    private void Rearm(Watcher watcher)
     {
         if (!_hub.TryWait(watcher))
             Wake(watcher);
         // Another thread may have removed the watch meanwhile.
-        if (watcher.IsOver)
+        if (watcher.IsRemoved)
             _hub.StopWaiting(watcher);
     }
 
-    private void End(Watcher watcher)
+    private void Unregister(Watcher watcher)
     {
-        watcher.IsOver = true;
+        watcher.IsRemoved = true;
         _hub.StopWaiting(watcher);
-        _hub.Leave(watcher);
+        _hub.Unregister(watcher);
     }
 }

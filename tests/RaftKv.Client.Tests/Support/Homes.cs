@@ -68,7 +68,7 @@ public sealed class Homes : IAsyncDisposable
         }
         if (home == Home.Embedded)
         {
-            KeyValueStore store = await KeyValueStore.OpenAsync(new() { DataDirectory = _directory.FullName, RequestTimeout = Until.Patience });
+            KeyValueStore store = await KeyValueStore.OpenAsync(new() { DataDirectory = _directory.FullName, RequestTimeout = Until.WaitLimit });
             _open.Add(store);
             return _stores[home] = store;
         }

@@ -18,11 +18,11 @@ internal sealed class ScriptedKeys : IAsyncDisposable
     private const int PrefixBytes = 5;
 
     private readonly WebApplication _server;
-    private readonly Func<string[], Task<Status>> _judge;
+    private readonly Func<string[], Task<Status>> _checker;
 
-    private ScriptedKeys(Func<string[], Task<Status>> judge)
+    private ScriptedKeys(Func<string[], Task<Status>> check)
     {
-        _judge = judge;
+        _checker = check;
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.WebHost.ConfigureKestrel(static server =>
@@ -48,10 +48,10 @@ internal sealed class ScriptedKeys : IAsyncDisposable
     public string Address => _server.Urls.Single();
 
     /// <summary>Starts it.</summary>
-    /// <param name="judge">Says for the keys of a request whether they are answered.</param>
-    public static async Task<ScriptedKeys> StartAsync(Func<string[], Task<Status>> judge)
+    /// <param name="check">Says for the keys of a request whether they are answered.</param>
+    public static async Task<ScriptedKeys> StartAsync(Func<string[], Task<Status>> check)
     {
-        ScriptedKeys keys = new(judge);
+        ScriptedKeys keys = new(check);
         await keys._server.StartAsync();
         return keys;
     }
@@ -68,14 +68,14 @@ internal sealed class ScriptedKeys : IAsyncDisposable
             : [RangeRequest.Parser.ParseFrom(message).Key.ToStringUtf8()];
         Requests.Enqueue(keys);
 
-        Status status = await _judge(keys);
+        Status status = await _checker(keys);
         context.Response.ContentType = "application/grpc";
         if (status.StatusCode == StatusCode.OK)
         {
-            byte[] answer = isTogether ? Together(keys).ToByteArray() : Found(keys[0]).ToByteArray();
+            byte[] response = isTogether ? Together(keys).ToByteArray() : Found(keys[0]).ToByteArray();
             byte[] prefix = new byte[PrefixBytes];
-            BinaryPrimitives.WriteInt32BigEndian(prefix.AsSpan(1), answer.Length);
-            await context.Response.Body.WriteAsync((byte[])[.. prefix, .. answer]);
+            BinaryPrimitives.WriteInt32BigEndian(prefix.AsSpan(1), response.Length);
+            await context.Response.Body.WriteAsync((byte[])[.. prefix, .. response]);
         }
         context.Response.AppendTrailer("grpc-status", $"{(int)status.StatusCode}");
         context.Response.AppendTrailer("grpc-message", status.Detail);
@@ -94,8 +94,8 @@ internal sealed class ScriptedKeys : IAsyncDisposable
 
     private static TxnResponse Together(string[] keys)
     {
-        TxnResponse answer = new() { Header = new ResponseHeader { Revision = 1 }, Succeeded = true };
-        answer.Responses.AddRange(keys.Select(static key => new ResponseOp { ResponseRange = Found(key) }));
-        return answer;
+        TxnResponse response = new() { Header = new ResponseHeader { Revision = 1 }, Succeeded = true };
+        response.Responses.AddRange(keys.Select(static key => new ResponseOp { ResponseRange = Found(key) }));
+        return response;
     }
 }

@@ -17,10 +17,10 @@ internal static class TestClient
     {
         RaftKvClientOptions options = Options(endPoints);
         // The HTTP handler measures this timeout on the real clock.
-        options.ConnectTimeout = Until.Patience;
+        options.ConnectTimeout = Until.WaitLimit;
         return new RaftKvClient(options, channels: null, time, metrics: null);
     }
 
     public static RaftKvClientOptions Options(string endPoints) =>
-        new() { EndPoints = endPoints, RequestTimeout = Until.Patience, KeepAliveInterval = Until.Patience };
+        new() { EndPoints = endPoints, RequestTimeout = Until.WaitLimit, KeepAliveInterval = Until.WaitLimit };
 }

@@ -72,24 +72,24 @@ public sealed class ChartTests
         string tls = hasTls ? $",{Chart.Tls}" : "";
         string scheme = hasTls ? "https" : "http";
         string etcdctl = Programs.Require("etcdctl");
-        YamlNode founder = await Chart.ContainerAsync($"replicas=3{tls}");
+        YamlNode initialMember = await Chart.ContainerAsync($"replicas=3{tls}");
         using TestNetwork network = TestNetwork.Create();
         using CertificateFolder certificates = new();
         certificates.Issue("tls", $"*.{Chart.Domain}");
         TestHost[] pods = [.. Enumerable.Range(0, 4).Select(number => network.AddHost($"shop-{number}.{Chart.Domain}"))];
 
-        Start(0, founder);
-        await ProbeAsync(0, founder, "livenessProbe");
-        Start(1, founder);
-        Start(2, founder);
+        Start(0, initialMember);
+        await ProbeAsync(0, initialMember, "livenessProbe");
+        Start(1, initialMember);
+        Start(2, initialMember);
         for (int number = 0; number < 3; number++)
-            await ProbeAsync(number, founder, "readinessProbe");
-        await AskAsync(0, "put", "greeting", "hello");
+            await ProbeAsync(number, initialMember, "readinessProbe");
+        await QueryAsync(0, "put", "greeting", "hello");
 
-        await AskAsync(0, "member", "add", "shop-3", $"--peer-urls={scheme}://{pods[3].Name}:2380");
+        await QueryAsync(0, "member", "add", "shop-3", $"--peer-urls={scheme}://{pods[3].Name}:2380");
         Start(3, await Chart.ContainerAsync($"replicas=4,clusterState=existing{tls}"));
-        await ProbeAsync(3, founder, "readinessProbe");
-        Assert.Contains("hello", await AskAsync(3, "get", "greeting"), StringComparison.Ordinal);
+        await ProbeAsync(3, initialMember, "readinessProbe");
+        Assert.Contains("hello", await QueryAsync(3, "get", "greeting"), StringComparison.Ordinal);
 
         // Only the paths of volumes are others than in a pod.
         void Start(int number, YamlNode container) => pods[number].Start("dotnet", [Server, .. ((YamlSequenceNode)container["args"]).Select(
@@ -102,24 +102,24 @@ public sealed class ChartTests
         {
             YamlNode get = container[probe]["httpGet"];
             YamlNode port = ((YamlSequenceNode)container["ports"]).Single(one => one["name"].Equals(get["port"]))["containerPort"];
-            return Until.True(() => AnswersAsync(network, new Uri($"http://{pods[number].Name}:{port}{get["path"]}")), $"{probe} of pod {number}");
+            return Until.True(() => RespondsAsync(network, new Uri($"http://{pods[number].Name}:{port}{get["path"]}")), $"{probe} of pod {number}");
         }
 
-        async Task<string> AskAsync(int number, params string[] words)
+        async Task<string> QueryAsync(int number, params string[] words)
         {
             string[] files = hasTls
                 ? [$"--cacert={certificates["ca.crt"]}", $"--cert={certificates["tls.crt"]}", $"--key={certificates["tls.key"]}"]
                 : [];
-            HostProcess asked = pods[number].Start(
+            HostProcess requested = pods[number].Start(
                 etcdctl, [$"--endpoints={scheme}://{pods[number].Name}:2379", "--command-timeout=60s", "--dial-timeout=60s", .. files, .. words]);
-            Assert.True(await asked.Ended == 0, asked.Log);
-            return asked.Log;
+            Assert.True(await requested.Ended == 0, requested.Log);
+            return requested.Log;
         }
     }
 
     private static string[] Arguments(YamlNode container) => [.. ((YamlSequenceNode)container["args"]).Select(argument => $"{argument}")];
 
-    private static async Task<bool> AnswersAsync(TestNetwork network, Uri address)
+    private static async Task<bool> RespondsAsync(TestNetwork network, Uri address)
     {
         try
         {

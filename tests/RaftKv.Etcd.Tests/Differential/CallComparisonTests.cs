@@ -12,7 +12,7 @@ public sealed class CallComparisonTests : IAsyncDisposable
     private readonly ComparedCluster _ours = new(etcd: null);
     private readonly List<string> _story = [];
     private readonly List<string> _differences = [];
-    private readonly List<char> _up = [.. ComparedCluster.Founders];
+    private readonly List<char> _up = [.. ComparedCluster.InitialMembers];
     private ComparedCluster _theirs = new(etcd: null);
     private char _leader = 'a';
 
@@ -52,11 +52,12 @@ public sealed class CallComparisonTests : IAsyncDisposable
     private (string Path, string Body) Draw(Random random)
     {
         string lease = random.Pick("1", "2", "-3", "9223372036854775807");
-        char founder = random.Pick([.. ComparedCluster.Founders]);
+        char initialMember = random.Pick([.. ComparedCluster.InitialMembers]);
         char spare = random.Pick([.. ComparedCluster.Spares]);
         // Nobody is removed who is needed later: a founder only where that has to be refused.
-        char removed = _up.Count == 2 && _up.Contains(founder) && random.Next(2) == 0 ? founder : spare;
-        string urls = random.Pick($"\"@{spare}\"", $"\"@{spare}\"", $"\"@{spare}\"", $"\"@{founder}\"", "\"nowhere\"", "\"http://127.0.0.1\"", "");
+        char removed = _up.Count == 2 && _up.Contains(initialMember) && random.Next(2) == 0 ? initialMember : spare;
+        string urls = random.Pick(
+            $"\"@{spare}\"", $"\"@{spare}\"", $"\"@{spare}\"", $"\"@{initialMember}\"", "\"nowhere\"", "\"http://127.0.0.1\"", "");
         string alarm = random.Pick("NOSPACE", "NOSPACE", "NONE");
         return random.Pick(
             ("lease/grant", $$"""{"ID":"{{lease}}","TTL":"{{random.Pick("3600", "1000", "9000000000", "9000000001")}}"}"""),
@@ -65,7 +66,7 @@ public sealed class CallComparisonTests : IAsyncDisposable
             ("lease/keepalive", $$"""{"ID":"{{random.Pick(lease, lease, "0")}}"}"""),
             ("lease/timetolive", $$"""{"ID":"{{random.Pick(lease, lease, "0")}}","keys":{{random.Pick("true", "false")}}}"""),
             ("lease/leases", "{}"),
-            ("kv/put", $$"""{"key":"{{Seat.Base64($"{founder}")}}","lease":"{{random.Pick(lease, lease, "0")}}"}"""),
+            ("kv/put", $$"""{"key":"{{Seat.Base64($"{initialMember}")}}","lease":"{{random.Pick(lease, lease, "0")}}"}"""),
             ("kv/compaction", $$"""{"revision":{{random.Next(1, 8)}},"physical":true}"""),
             ("maintenance/status", "{}"),
             ("maintenance/hashkv", $$"""{"revision":{{random.Pick(0, random.Next(8), 1000)}}}"""),
@@ -76,9 +77,9 @@ public sealed class CallComparisonTests : IAsyncDisposable
             ("cluster/member/list", $$"""{"linearizable":{{random.Pick("true", "false")}}}"""),
             ("cluster/member/add", $$"""{"peerURLs":[{{urls}}],"isLearner":true}"""),
             // Never with what is no URL, of which etcd dies.
-            ("cluster/member/update", $$"""{"ID":"#{{spare}}","peerURLs":["@{{founder}}"]}"""),
-            ("cluster/member/update", $$"""{"ID":"#{{founder}}","peerURLs":["@{{founder}}"]}"""),
-            ("cluster/member/promote", $$"""{"ID":"#{{random.Pick(spare, spare, founder)}}"}"""),
+            ("cluster/member/update", $$"""{"ID":"#{{spare}}","peerURLs":["@{{initialMember}}"]}"""),
+            ("cluster/member/update", $$"""{"ID":"#{{initialMember}}","peerURLs":["@{{initialMember}}"]}"""),
+            ("cluster/member/promote", $$"""{"ID":"#{{random.Pick(spare, spare, initialMember)}}"}"""),
             ("cluster/member/remove", $$"""{"ID":"#{{removed}}"}"""));
     }
 
@@ -96,11 +97,12 @@ public sealed class CallComparisonTests : IAsyncDisposable
             return;
         string ours = await _ours.CallAsync(at, path, body);
         // Of a voter that is behind, etcd says that it is a learner that is behind.
-        if (path == "cluster/member/promote" && !_up.Contains(body[^3]) && ComparedCluster.Founders.Contains(body[^3], StringComparison.Ordinal))
+        if (path == "cluster/member/promote" && !_up.Contains(body[^3])
+            && ComparedCluster.InitialMembers.Contains(body[^3], StringComparison.Ordinal))
             theirs = theirs.Replace(" which is in sync with leader", "", StringComparison.Ordinal);
         // etcd remembers the hash of each revision that it has compacted to.
         bool isRemembered = path == "maintenance/hashkv"
-            && _story.Exists(told => told.Contains($"kv/compaction {body[..^1]},\"physical\":true}} -> {{header", StringComparison.Ordinal));
+            && _story.Exists(reported => reported.Contains($"kv/compaction {body[..^1]},\"physical\":true}} -> {{header", StringComparison.Ordinal));
         if (ours != theirs && !isRemembered)
             _differences.Add($"{_story[^1]}\n    raftkv: {ours}");
         if (path == "maintenance/transfer-leadership" && !theirs.Contains("code:", StringComparison.Ordinal))

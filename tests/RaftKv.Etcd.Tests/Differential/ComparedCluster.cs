@@ -12,7 +12,7 @@ namespace RaftKv.Etcd.Tests.Differential;
 /// <param name="etcd">The program of etcd; null for <c>raftkv</c>.</param>
 internal sealed class ComparedCluster(string? etcd) : IAsyncDisposable
 {
-    public const string Founders = "abc";
+    public const string InitialMembers = "abc";
 
     /// <summary>Names for members that are added and never started.</summary>
     public const string Spares = "xyz";
@@ -31,16 +31,16 @@ internal sealed class ComparedCluster(string? etcd) : IAsyncDisposable
 
     public async Task StartAsync()
     {
-        foreach (char name in Founders + Spares)
+        foreach (char name in InitialMembers + Spares)
             (_seats[name], _ids[name]) = (new Seat(_folder.Path, $"{name}"), $"{9_000_000_000 + name}");
-        await Task.WhenAll(Founders.Select(StartAsync).ToArray());
-        foreach (char name in Founders)
+        await Task.WhenAll(InitialMembers.Select(StartAsync).ToArray());
+        foreach (char name in InitialMembers)
             _ids[name] = $"{await _seats[name].IdAsync()}";
     }
 
     public Task StartAsync(char name)
     {
-        string[] flags = [.. _seats[name].Flags([.. Founders.Select(founder => _seats[founder])]), "--election-timeout=2000"];
+        string[] flags = [.. _seats[name].Flags([.. InitialMembers.Select(initialMember => _seats[initialMember])]), "--election-timeout=2000"];
         return (_running[name] = etcd is null ? ServerRun.Here(flags) : ServerRun.Apart([etcd, .. flags], _folder.Path)).ServesAsync();
     }
 
@@ -68,24 +68,24 @@ internal sealed class ComparedCluster(string? etcd) : IAsyncDisposable
     {
         foreach ((char name, Seat seat) in _seats)
             body = body.Replace($"#{name}", _ids[name], StringComparison.Ordinal).Replace($"@{name}", seat.PeerUrl, StringComparison.Ordinal);
-        JsonNode answer;
+        JsonNode response;
         try
         {
-            answer = await _seats[at].CallAsync(path, body);
+            response = await _seats[at].CallAsync(path, body);
         }
         catch (HttpRequestException e)
         {
             string log = _running[at].Log;
             throw new InvalidOperationException($"{etcd ?? "raftkv"} did not answer {path} {body}:\n{log[^Math.Min(log.Length, 3000)..]}", e);
         }
-        if (answer["member"] is { } added)
+        if (response["member"] is { } added)
         {
             // The first name that no present member has.
-            char name = Spares.First(spare => answer["members"]!.AsArray().All(member => member!["ID"]!.ToString() != _ids[spare]
+            char name = Spares.First(spare => response["members"]!.AsArray().All(member => member!["ID"]!.ToString() != _ids[spare]
                 || _ids[spare] == added["ID"]!.ToString()));
             _ids[name] = (string)added["ID"]!;
         }
-        return Describe(answer["result"] ?? answer);
+        return Describe(response["result"] ?? response);
     }
 
     public async ValueTask DisposeAsync()
@@ -101,8 +101,8 @@ internal sealed class ComparedCluster(string? etcd) : IAsyncDisposable
         if (node is JsonObject fields)
         {
             // What is left of a lease depends on the moment.
-            bool IsTold(string name) => !Incomparable.Contains(name) && !(name == "TTL" && fields.ContainsKey("grantedTTL"));
-            return $"{{{string.Join(' ', fields.Where(named => IsTold(named.Key)).Select(named => $"{named.Key}:{Describe(named.Value)}"))}}}";
+            bool IsNotified(string name) => !Incomparable.Contains(name) && !(name == "TTL" && fields.ContainsKey("grantedTTL"));
+            return $"{{{string.Join(' ', fields.Where(named => IsNotified(named.Key)).Select(named => $"{named.Key}:{Describe(named.Value)}"))}}}";
         }
         string text = node!.ToString();
         foreach ((char name, Seat seat) in _seats)

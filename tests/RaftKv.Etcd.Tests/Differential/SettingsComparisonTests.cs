@@ -18,10 +18,10 @@ public sealed class SettingsComparisonTests
         Random random = new(seed);
         // One after the other at the same ports, for the members' numbers depend on them.
         (Seat first, Seat second) = (new("", random.Pick("a", "default", "etcd-0", "7")), new("", "b"));
-        Dictionary<string, string> founding = Founding(random, first);
+        Dictionary<string, string> bootstrap = Bootstrap(random, first);
         Template[] steps =
         [
-            new Template(random).Write(new(founding)), new Template(random).Write(Stale(random, new(founding), first)),
+            new Template(random).Write(new(bootstrap)), new Template(random).Write(Stale(random, new(bootstrap), first)),
             new Template(random).Write(Joining(random, first, second)),
         ];
         List<(string Outcome, string Log)> theirs = await LiveAsync(etcd, steps, first, second);
@@ -43,7 +43,7 @@ public sealed class SettingsComparisonTests
         ["data-dir"] = random.Pick($"data-{seat.Name}", $"./var/lib/{seat.Name}/", ""),
     };
 
-    private static Dictionary<string, string> Founding(Random random, Seat seat)
+    private static Dictionary<string, string> Bootstrap(Random random, Seat seat)
     {
         Dictionary<string, string> settings = Places(random, seat);
         settings["initial-advertise-peer-urls"] = seat.PeerUrl;
@@ -112,9 +112,9 @@ public sealed class SettingsComparisonTests
 
         if (steps.Length == 0)
             return outcomes;
-        await using (ServerRun founded = Start(steps[0]))
+        await using (ServerRun bootstrapped = Start(steps[0]))
         {
-            if (!await ServesAsync(founded, first) || steps.Length == 1)
+            if (!await ServesAsync(bootstrapped, first) || steps.Length == 1)
                 return outcomes;
         }
         await using ServerRun restarted = Start(steps[1]);

@@ -63,7 +63,7 @@ public abstract partial class DoctorTests
         const int Quick = 30;
         await using IExaminedCluster cluster = Create(3);
         await cluster.StartAsync(Plain, 0, 1);
-        await cluster.StartAsync(new MemberSetup { FlushDelay = Until.Patience, QuickFlushes = Quick }, 2);
+        await cluster.StartAsync(new MemberSetup { FlushDelay = Until.WaitLimit, QuickFlushes = Quick }, 2);
 
         JsonNode lag = await FindAsync(cluster, "lag", Warning, before: () => PutAsync(cluster, "k", times: 2 * Quick));
 
@@ -240,7 +240,7 @@ public abstract partial class DoctorTests
 
     private static async Task<JsonNode> ExamineUntilAsync(IExaminedCluster cluster, Func<Task>? before, Func<int, JsonNode, bool> isExpected)
     {
-        using CancellationTokenSource deadline = new(Until.Patience);
+        using CancellationTokenSource deadline = new(Until.WaitLimit);
         using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(200), TimeProvider.System);
         while (true)
         {

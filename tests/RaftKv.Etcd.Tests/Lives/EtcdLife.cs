@@ -10,7 +10,7 @@ internal sealed class EtcdLife(int seed) : IAsyncDisposable
 {
     private const int MembersMax = 3;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(90);
 
     private readonly TemporaryFolder _folder = new();
     private readonly Random _random = new(seed);
@@ -194,11 +194,11 @@ internal sealed class EtcdLife(int seed) : IAsyncDisposable
 
     private static async Task UntilAsync(string what, Func<Task<bool>> condition)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitLimit);
         using PeriodicTimer look = new(TimeSpan.FromMilliseconds(50), TimeProvider.System);
         while (!await condition())
         {
-            Assert.False(patience.IsCancellationRequested, $"Waited in vain until {what}.");
+            Assert.False(timeout.IsCancellationRequested, $"Waited in vain until {what}.");
             await look.WaitForNextTickAsync();
         }
     }

@@ -9,7 +9,7 @@ namespace RaftKv.Etcd.Tests.Lives;
 /// <summary>Calls to one member as one user. Every user's password is its name.</summary>
 internal sealed class EtcdSession : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(60);
 
     private readonly GrpcChannel _channel;
     private readonly Metadata _token = [];
@@ -26,7 +26,7 @@ internal sealed class EtcdSession : IDisposable
 
     public Maintenance.MaintenanceClient Maintenance => new(_channel);
 
-    public CallOptions Call => new(_token, DateTime.UtcNow + Patience);
+    public CallOptions Call => new(_token, DateTime.UtcNow + WaitLimit);
 
     /// <summary>Signs in where users count.</summary>
     public static async Task<EtcdSession> OpenAsync(TestServer server, string user = "root")

@@ -44,7 +44,7 @@ public sealed class AuditTests
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
         using IOperatorConnection connection = new OperatorAccess { ClusterId = "raftkv", SharedSecret = EmbeddedMembers.Secret }
-            .Connect(System.Net.IPEndPoint.Parse(cluster.AddressOf(1)), Until.Patience);
+            .Connect(System.Net.IPEndPoint.Parse(cluster.AddressOf(1)), Until.WaitLimit);
 
         connection.Send("""{"operation":"rebuild","key":"YQ==","account":"eve\"\n"}"""u8);
         connection.Receive();
@@ -67,7 +67,7 @@ public sealed class AuditTests
         await Assert.ThrowsAsync<RaftKvException>(() => app.Administration.Users.RemoveAsync("root"));
         await Tool.SucceedAsync("put", "by-tool", "3000 euros", $"--endpoints={server.Url}", $"--user=root:{Accounts.Password}");
         await root.CompactAsync(3);
-        await server.SaysAsync("KV/Compact Succeeded");
+        await server.ReportsAsync("KV/Compact Succeeded");
 
         string[] trail = TrailOf(server);
         Assert.Contains("/etcdserverpb.Auth/UserAdd Succeeded   etcd name=\"app\"", trail);
@@ -96,7 +96,7 @@ public sealed class AuditTests
             using HttpResponseMessage response = await browser.GetAsync($"{server.Url}/console/api/key?key=a");
         }
 
-        await server.SaysAsync("""GET /console/api/key Succeeded: user=\"root\" """);
+        await server.ReportsAsync("""GET /console/api/key Succeeded: user=\"root\" """);
         Assert.Matches("""sign-in Denied.*name=\\"app""", server.Log);
     }
 
@@ -137,7 +137,7 @@ public sealed class AuditTests
 
         await FirstLineAsync(server, "kv/range", token, """{"key":"YQ=="}""");
 
-        await server.SaysAsync("KV/Range Denied");
+        await server.ReportsAsync("KV/Range Denied");
         string line = server.Log.Split('\n').Single(line => line.Contains("KV/Range Denied", StringComparison.Ordinal));
         Assert.Equal("debug", (string?)JsonNode.Parse(line)!["level"]);
     }

@@ -55,13 +55,13 @@ public sealed class WithdrawalTests
 
         files.Revoke(asPem: true, "client");
         await RequireEndAsync(client);
-        await server.SaysAsync(" revoked\"");
+        await server.ReportsAsync(" revoked\"");
         await RequireServedAsync(peer);
 
         File.Copy(other["ca.crt"], files["ca.crt"], overwrite: true);
         await RequireEndAsync(peer);
-        await server.SaysAsync("its certificate authority is no longer trusted");
-        await server.SaysAsync("Reloaded the certificate");
+        await server.ReportsAsync("its certificate authority is no longer trusted");
+        await server.ReportsAsync("Reloaded the certificate");
     }
 
     [Fact]
@@ -194,7 +194,7 @@ public sealed class WithdrawalTests
 
     private static async Task RequireEndAsync(StreamReader connection)
     {
-        Exception? reset = await Record.ExceptionAsync(() => connection.ReadToEndAsync().WaitAsync(Until.Patience));
+        Exception? reset = await Record.ExceptionAsync(() => connection.ReadToEndAsync().WaitAsync(Until.WaitLimit));
         Assert.True(reset is null or IOException, $"The connection stayed open: {reset}");
     }
 }

@@ -18,7 +18,7 @@ namespace RaftKv.Etcd.Tests.Simulation;
 /// </summary>
 internal sealed class DeadlineStory(ulong seed)
 {
-    private const string Path = CallGate.Keys + "Put";
+    private const string Path = CallGate.KvServicePrefix + "Put";
     private const int Puts = 50;
     private const int PrefixBytes = 5;
 
@@ -33,7 +33,7 @@ internal sealed class DeadlineStory(ulong seed)
     {
         await using ServiceProvider services = new ServiceCollection()
             .AddSingleton(store).AddSingleton<TimeProvider>(_time).AddLogging().AddMetrics().AddEtcdApi().BuildServiceProvider();
-        services.GetRequiredService<EtcdMetrics>().Calls.Expect(Path, "unary");
+        services.GetRequiredService<EtcdMetrics>().Calls.RegisterMethod(Path, "unary");
         DirectCalls calls = services.GetRequiredService<DirectCalls>();
         calls.Add<Wire.PutRequest, Wire.PutResponse>(Path, (_, _) =>
         {

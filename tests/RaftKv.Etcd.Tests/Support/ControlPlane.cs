@@ -9,7 +9,7 @@ namespace RaftKv.Etcd.Tests.Support;
 /// </summary>
 internal sealed class ControlPlane : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(3);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
 
     private readonly TemporaryFolder _files = new();
@@ -55,7 +55,7 @@ internal sealed class ControlPlane : IAsyncDisposable
     public async Task UntilAsync(string line, Func<string, bool> isExpected)
     {
         string output = "";
-        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start) < Patience; await Task.Delay(Pause, TimeProvider.System))
+        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start) < WaitLimit; await Task.Delay(Pause, TimeProvider.System))
         {
             (int _, output) = await Programs.RunAsync(Tool("kubectl"), line.Split(' '));
             if (isExpected(output))

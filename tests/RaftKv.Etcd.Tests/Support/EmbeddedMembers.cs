@@ -13,7 +13,7 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
     public const string Secret = "what only members and operators know";
 
     private readonly TemporaryFolder _folder = new();
-    private readonly Dictionary<NodeId, EndPoint> _founders = [];
+    private readonly Dictionary<NodeId, EndPoint> _initialMembers = [];
 
     public List<KeyValueStore> Stores { get; } = [];
 
@@ -36,7 +36,7 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
 
     public string? BackupEncryptionKey { get; init; }
 
-    public string AddressOf(int member) => _founders[new NodeId(member)].ToString()!;
+    public string AddressOf(int member) => _initialMembers[new NodeId(member)].ToString()!;
 
     /// <summary>Founds the cluster. The tool is told of the first member only.</summary>
     public async Task<EmbeddedMembers> StartAsync(int count)
@@ -44,9 +44,9 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
         if (SharedSecret is not null)
             Requires.Tls();
         for (int member = 1; member <= count; member++)
-            _founders[new NodeId(member)] = new IPEndPoint(IPAddress.Loopback, TestServer.FreePort());
+            _initialMembers[new NodeId(member)] = new IPEndPoint(IPAddress.Loopback, TestServer.FreePort());
         Variables["RAFTKV_PEERS"] = AddressOf(1);
-        await Task.WhenAll(Enumerable.Range(1, count).Select(member => OpenAsync(member, (IPEndPoint)_founders[new NodeId(member)])));
+        await Task.WhenAll(Enumerable.Range(1, count).Select(member => OpenAsync(member, (IPEndPoint)_initialMembers[new NodeId(member)])));
         Stores.Sort((one, other) => one.Status.NodeId.Value.CompareTo(other.Status.NodeId.Value));
         await Until.True(() => Stores.All(store => store.Status.IsReady), "all members are ready");
         return this;
@@ -54,13 +54,13 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
 
     public async Task OpenAsync(int member, IPEndPoint address)
     {
-        bool founds = _founders.ContainsKey(new NodeId(member));
+        bool founds = _initialMembers.ContainsKey(new NodeId(member));
         KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
         {
             DataDirectory = Path.Combine(Folder, $"data-{member}"),
             NodeId = new NodeId(member),
             Listen = address,
-            Members = founds ? _founders : [],
+            Members = founds ? _initialMembers : [],
             JoinsExisting = !founds,
             SharedSecret = SharedSecret,
             PreviousSharedSecret = PreviousSharedSecret,

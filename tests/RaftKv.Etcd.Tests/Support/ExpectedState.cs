@@ -90,8 +90,9 @@ internal static class ExpectedState
         foreach (string role in (await client.RoleListAsync(new AuthRoleListRequest(), credentials)).Roles)
         {
             AuthRoleGetResponse found = await client.RoleGetAsync(new AuthRoleGetRequest { Role = role }, credentials);
-            IEnumerable<string> rights = found.Perm.Select(right => $"{right.PermType} {right.Key.ToStringUtf8()} {right.RangeEnd.ToStringUtf8()}");
-            roles.Add($"{role} {string.Join(',', rights)}");
+            IEnumerable<string> permissions = found.Perm.Select(
+                right => $"{right.PermType} {right.Key.ToStringUtf8()} {right.RangeEnd.ToStringUtf8()}");
+            roles.Add($"{role} {string.Join(',', permissions)}");
         }
         Assert.Equal(
             expected.GetProperty("roles").EnumerateArray().Select(role => $"{role.GetProperty("name")} " + string.Join(

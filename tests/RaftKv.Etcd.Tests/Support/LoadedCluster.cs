@@ -16,7 +16,7 @@ internal sealed class LoadedCluster(TestServer[] members, int round, long first)
 {
     private const int Keys = 8;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(5);
 
     private readonly GrpcChannel[] _channels = [.. members.Select(member => GrpcChannel.ForAddress(member.Url))];
@@ -42,8 +42,8 @@ internal sealed class LoadedCluster(TestServer[] members, int round, long first)
             long start = Stopwatch.GetTimestamp();
             try
             {
-                string answer = await CallAsync(keys, call);
-                Calls.Enqueue(new TimedCall<RegisterCall, string>(call, start, Stopwatch.GetTimestamp(), answer));
+                string response = await CallAsync(keys, call);
+                Calls.Enqueue(new TimedCall<RegisterCall, string>(call, start, Stopwatch.GetTimestamp(), response));
             }
             catch (RpcException e)
             {
@@ -129,7 +129,7 @@ internal sealed class LoadedCluster(TestServer[] members, int round, long first)
             try
             {
                 StatusResponse status = await new Maintenance.MaintenanceClient(_channels[at])
-                    .StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + Patience);
+                    .StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + WaitLimit);
                 if (status.Leader == status.Header.MemberId)
                     return members[at];
             }
@@ -150,7 +150,7 @@ internal sealed class LoadedCluster(TestServer[] members, int round, long first)
     private static async Task<string> CallAsync(KV.KVClient keys, RegisterCall call)
     {
         ByteString key = ByteString.CopyFromUtf8(call.Key);
-        DateTime deadline = DateTime.UtcNow + Patience;
+        DateTime deadline = DateTime.UtcNow + WaitLimit;
         if (call.Written is { } value)
         {
             await keys.PutAsync(new PutRequest { Key = key, Value = ByteString.CopyFromUtf8(value) }, deadline: deadline);

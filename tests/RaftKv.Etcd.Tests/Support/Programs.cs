@@ -6,7 +6,7 @@ namespace RaftKv.Etcd.Tests.Support;
 /// <summary>Programs that are installed, or not.</summary>
 internal static class Programs
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(5);
 
     public static string? Find(string name) =>
         (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
@@ -47,7 +47,7 @@ internal static class Programs
         StringBuilder output = new();
         try
         {
-            for (int i = 0; i < count && await process.StandardOutput.ReadLineAsync().WaitAsync(Patience) is { } line; i++)
+            for (int i = 0; i < count && await process.StandardOutput.ReadLineAsync().WaitAsync(WaitLimit) is { } line; i++)
                 output.Append(line).Append('\n');
         }
         finally
@@ -70,7 +70,7 @@ internal static class Programs
         Task<string> errors = process.StandardError.ReadToEndAsync();
         try
         {
-            await process.WaitForExitAsync().WaitAsync(Patience);
+            await process.WaitForExitAsync().WaitAsync(WaitLimit);
         }
         catch (TimeoutException)
         {

@@ -29,8 +29,8 @@ internal sealed class Seat(string folder, string name)
     public static string Cluster(params IEnumerable<Seat> members) => string.Join(',', members.Select(member => $"{member.Name}={member.PeerUrl}"));
 
     /// <summary>Its flags as one of some founders; of a cluster of its own when there are none.</summary>
-    public string[] Flags(params Seat[] founders) =>
-        [.. Places, $"--initial-advertise-peer-urls={PeerUrl}", $"--initial-cluster={Cluster(founders.Length == 0 ? [this] : founders)}"];
+    public string[] Flags(params Seat[] initialMembers) =>
+        [.. Places, $"--initial-advertise-peer-urls={PeerUrl}", $"--initial-cluster={Cluster(initialMembers.Length == 0 ? [this] : initialMembers)}"];
 
     public async Task<(HttpStatusCode Status, string Body)> GetAsync(string path)
     {
@@ -52,9 +52,9 @@ internal sealed class Seat(string folder, string name)
     /// <summary>Calls the JSON gateway for something that has to succeed.</summary>
     public async Task<JsonNode> SucceedAsync(string path, string body = "{}")
     {
-        JsonNode answer = await CallAsync(path, body);
-        Assert.True(answer["code"] is null, $"{path}: {answer}");
-        return answer;
+        JsonNode response = await CallAsync(path, body);
+        Assert.True(response["code"] is null, $"{path}: {response}");
+        return response;
     }
 
     public Task<JsonNode> PutAsync(string key, int valueBytes = 1) =>

@@ -61,7 +61,7 @@ internal sealed class ServerRun : IAsyncDisposable
         return this;
     }
 
-    public async Task SaysAsync(string text)
+    public async Task ReportsAsync(string text)
     {
         await Until.True(() => Log.Contains(text, StringComparison.Ordinal) || Ended.IsCompleted, $"the server says '{text}'");
         Assert.True(Log.Contains(text, StringComparison.Ordinal), $"'{text}' is not in:\n{Log}");
@@ -75,7 +75,7 @@ internal sealed class ServerRun : IAsyncDisposable
         if (_process is { HasExited: false })
             _process.Kill(entireProcessTree: true);
         await _stop.CancelAsync();
-        await Ended.WaitAsync(Until.Patience);
+        await Ended.WaitAsync(Until.WaitLimit);
         _process?.Dispose();
         _stop.Dispose();
         await _log.DisposeAsync();

@@ -37,7 +37,7 @@ internal sealed partial class Story(string name)
             string output = await Etcdctl.RunAsync(server, command, count.Success ? int.Parse(count.Groups[1].Value, null) : 0);
             lease = Made(LeaseId().Match(output), lease);
             member = Made(MemberId().Match(output), member);
-            steps.Add($"{Mark}{line}\n{Answer.Normalize(output, server)}");
+            steps.Add($"{Mark}{line}\n{Response.Normalize(output, server)}");
         }
         return steps;
     }

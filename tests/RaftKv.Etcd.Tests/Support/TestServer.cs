@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Tests.Support;
 /// </summary>
 internal sealed class TestServer : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(60);
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftkv-etcd-");
     private readonly CancellationTokenSource _stop = new();
@@ -67,11 +67,11 @@ internal sealed class TestServer : IAsyncDisposable
     }
 
     /// <summary>Waits until it has said something.</summary>
-    public async Task SaysAsync(string text)
+    public async Task ReportsAsync(string text)
     {
-        bool HasSaid() => Log.Contains(text, StringComparison.Ordinal);
-        await Until.True(() => HasSaid() || _ended.IsCompleted, $"the server says '{text}'");
-        Assert.True(HasSaid(), Log);
+        bool HasReported() => Log.Contains(text, StringComparison.Ordinal);
+        await Until.True(() => HasReported() || _ended.IsCompleted, $"the server says '{text}'");
+        Assert.True(HasReported(), Log);
     }
 
     /// <summary>Starts a cluster of three.</summary>
@@ -112,7 +112,7 @@ internal sealed class TestServer : IAsyncDisposable
     {
         using ServerLog log = new();
         Surroundings around = new(log, log, new Dictionary<string, string>(environment), CancellationToken.None);
-        int exitCode = await CommandLine.RunAsync("raftkv", ["serve", .. arguments], around).WaitAsync(Patience);
+        int exitCode = await CommandLine.RunAsync("raftkv", ["serve", .. arguments], around).WaitAsync(WaitLimit);
         return (exitCode, log.ToString());
     }
 
@@ -125,13 +125,13 @@ internal sealed class TestServer : IAsyncDisposable
     public static TimeSpan? RequestTimeoutFor(IEnumerable<string> flags) =>
         flags.Any(static flag => flag.StartsWith("--initial-cluster=", StringComparison.Ordinal) && flag.Contains(',', StringComparison.Ordinal))
             ? null
-            : Patience;
+            : WaitLimit;
 
     /// <summary>Kills it; only one that is a process.</summary>
     public async Task KillAsync()
     {
         _process!.Kill(entireProcessTree: true);
-        await _ended.WaitAsync(Patience);
+        await _ended.WaitAsync(WaitLimit);
     }
 
     /// <summary>Starts one that was killed again, with what it has on disk.</summary>
@@ -151,7 +151,7 @@ internal sealed class TestServer : IAsyncDisposable
         if (_process is { HasExited: false })
             _process.Kill(entireProcessTree: true);
         await _stop.CancelAsync();
-        await _ended.WaitAsync(Patience);
+        await _ended.WaitAsync(WaitLimit);
         _process?.Dispose();
         _stop.Dispose();
         await _log.DisposeAsync();
@@ -209,7 +209,7 @@ internal sealed class TestServer : IAsyncDisposable
 
     private async Task<TestServer> WaitAsync()
     {
-        if (await Task.WhenAny(_log.Ready, _ended).WaitAsync(Patience) == _ended)
+        if (await Task.WhenAny(_log.Ready, _ended).WaitAsync(WaitLimit) == _ended)
             Assert.Fail($"The server has ended:\n{Log}");
         return this;
     }

@@ -24,7 +24,7 @@ public sealed class RestoreWarningTests : IDisposable
 
         await using KeyValueStore restored = await KeyValueStore.OpenAsync(new()
         {
-            Storage = new MemoryDirectory(), RequestTimeout = Until.Patience, Restore = earlier, BackupEncryptionKey = key, LoggerFactory = log,
+            Storage = new MemoryDirectory(), RequestTimeout = Until.WaitLimit, Restore = earlier, BackupEncryptionKey = key, LoggerFactory = log,
         });
 
         Assert.NotNull(await restored.GetAsync("customer"));
@@ -48,7 +48,7 @@ public sealed class RestoreWarningTests : IDisposable
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new()
         {
             Storage = new MemoryDirectory(),
-            RequestTimeout = Until.Patience,
+            RequestTimeout = Until.WaitLimit,
             Backup = new BackupOptions { Folder = Backups, Interval = TimeSpan.FromSeconds(1) },
             Restore = restores ? new RestoreOptions { Folder = Backups } : null,
             BackupEncryptionKey = key,

@@ -53,7 +53,7 @@ internal sealed class JobFleet : IAsyncDisposable
     public static async Task<JobFleet> CreateAsync(int members, string now = "2031-01-01 12:00")
     {
         FakeTimeProvider clock = new(Time(now));
-        return new JobFleet(await MemoryCluster.StartAsync(members, clock, Until.Patience), clock);
+        return new JobFleet(await MemoryCluster.StartAsync(members, clock, Until.WaitLimit), clock);
     }
 
     /// <summary>Starts the replicas in order, so the first one runs the job.</summary>

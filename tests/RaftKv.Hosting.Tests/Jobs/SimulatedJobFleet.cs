@@ -30,10 +30,10 @@ internal sealed class SimulatedJobFleet : IDisposable
         {
             Seed = 1,
             Members = members,
-            Formats = Builds.Formats(Builds.Last, 1, Builds.KeyValueFormatMax),
-            OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, StateLedger.Files, wakesWatchesInline: true),
+            Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
+            OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, StateLedger.StoreOptions, wakesWatchesInline: true),
         });
-        _cluster.RunUntil(() => _cluster.Nodes.All(static node => node.Requests?.Status.ActiveFormat == node.Speaks.Max));
+        _cluster.RunUntil(() => _cluster.Nodes.All(static node => node.Requests?.Status.ActiveFormat == node.ProcessFormats.Max));
         _stores = [.. _cluster.Nodes.Select(static node => KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, new()))];
         (_replicas, ClockErrors, Now) = (new Replica?[members], new TimeSpan[members], JobFleet.Time(now));
     }

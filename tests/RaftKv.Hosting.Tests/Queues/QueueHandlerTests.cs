@@ -29,7 +29,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
 
     private KeyValueStore Store => _cluster.Members[0];
 
-    public async ValueTask InitializeAsync() => _cluster = await MemoryCluster.StartAsync(members: 1, leaseTime: null, Until.Patience);
+    public async ValueTask InitializeAsync() => _cluster = await MemoryCluster.StartAsync(members: 1, leaseTime: null, Until.WaitLimit);
 
     public async ValueTask DisposeAsync()
     {

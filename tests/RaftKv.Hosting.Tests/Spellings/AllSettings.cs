@@ -83,7 +83,7 @@ internal static class AllSettings
         RaftKvOptions options = new() { NodeId = key == nameof(RaftKvOptions.NodeId) ? 0 : 1 };
         IConfiguration configuration = Sources.With(source, $"RaftKv:{key}", text);
         OptionsReader.Read(configuration.GetSection("RaftKv"), options, static _ => false, configuration);
-        return (ValueOf(options, key), string.Join('\n', new StoreSetup(options, Path.GetFullPath("/absent"), "host").FindMistakes()));
+        return (ValueOf(options, key), string.Join('\n', new StoreSetup(options, Path.GetFullPath("/absent"), "host").FindErrors()));
     }
 
     private static IEnumerable<Setting> Bound<T>(Func<T, IEnumerable<string>> mistakes) => Options(typeof(T))
@@ -111,7 +111,7 @@ internal static class AllSettings
         "connection string", option.Key, KindOf(option.Key, option.Type), ["query"], (_, text) => Catching(() =>
         {
             RaftKvClientOptions given = new() { EndPoints = $"etcd://a?{option.Key}={Uri.EscapeDataString(text)}" };
-            object? read = typeof(RaftKvClient).Assembly.GetType("RaftKv.Client.Settings.ConnectionText")!.GetMethod("Resolve")!
+            object? read = typeof(RaftKvClient).Assembly.GetType("RaftKv.Client.Settings.ConnectionStringParser")!.GetMethod("Resolve")!
                 .Invoke(null, BindingFlags.DoNotWrapExceptions, null, [given], null);
             return (ValueOf(read, option.Key), "");
         }));

@@ -276,7 +276,7 @@ public sealed class InvalidationTests : IDisposable
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.AddRaftKv(options =>
         {
-            (options.Storage, options.RequestTimeout) = (disk, Until.Patience);
+            (options.Storage, options.RequestTimeout) = (disk, Until.WaitLimit);
             if (gotPeersLater)
                 (options.Peers, options.Voters) = ($"{FreePorts.Pick(1)[0]}", 1);
         }).AddHybridCache();

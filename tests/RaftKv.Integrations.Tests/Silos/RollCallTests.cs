@@ -95,14 +95,14 @@ public abstract class RollCallTests(bool isRemote) : ProviderTests(isRemote)
     private async Task JoinAsync(int port, TimeSpan wait)
     {
         IMembershipTable table = Silo(self: Entry(port).SiloAddress, wait: wait).GetRequiredService<IMembershipTable>();
-        await table.InitializeMembershipTableAsync(true).WaitAsync(Until.Patience);
+        await table.InitializeMembershipTableAsync(true).WaitAsync(Until.WaitLimit);
         await InsertAsync(port);
     }
 
     private async Task<IGatewayListProvider> ConnectAsync(TimeSpan wait, IKeyValueStore? store = null)
     {
         IGatewayListProvider gateways = Silo(store: store, wait: wait).GetRequiredService<IGatewayListProvider>();
-        await gateways.InitializeGatewayListProviderAsync().WaitAsync(Until.Patience);
+        await gateways.InitializeGatewayListProviderAsync().WaitAsync(Until.WaitLimit);
         return gateways;
     }
 

@@ -130,7 +130,7 @@ public sealed class SiloLifetimeTests
 
         Assert.Contains("saved at shutdown", (await store.GetAsync("orleans/default/state/note/a/note"))!.ValueText, StringComparison.Ordinal);
         drain.MayStop.SetResult();
-        await stops.WaitAsync(Until.Patience);
+        await stops.WaitAsync(Until.WaitLimit);
     }
 
     [Fact]
@@ -188,7 +188,7 @@ public sealed class SiloLifetimeTests
     }
 
     private static RaftKvBuilder AddStore(HostApplicationBuilder builder, MemoryDirectory disk) =>
-        builder.AddRaftKv(options => (options.Storage, options.RequestTimeout) = (disk, Until.Patience));
+        builder.AddRaftKv(options => (options.Storage, options.RequestTimeout) = (disk, Until.WaitLimit));
 
     private static IServiceCollection AddSilo(HostApplicationBuilder builder)
     {

@@ -39,7 +39,7 @@ internal sealed class ExampleReplicas : IDisposable
         """;
 
     private readonly TemporaryFolder _folder = new();
-    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Until.Patience };
+    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Until.WaitLimit };
     private readonly IReadOnlyList<IPEndPoint> _ports = FreePorts.Pick(12);
     private readonly Process?[] _processes = new Process?[3];
     private readonly ConcurrentQueue<string> _log = new();
@@ -92,7 +92,7 @@ internal sealed class ExampleReplicas : IDisposable
         await Task.WhenAll(replicas.Select(replica => SendAsync(replica, HttpMethod.Post, "stop")));
         foreach (int replica in replicas)
         {
-            await _processes[replica]!.WaitForExitAsync().WaitAsync(Until.Patience);
+            await _processes[replica]!.WaitForExitAsync().WaitAsync(Until.WaitLimit);
             Assert.Equal(0, _processes[replica]!.ExitCode);
         }
     }

@@ -26,13 +26,13 @@ internal sealed class TestStore : IAsyncDisposable
         if (isRemote)
         {
             await store.ServeAsync(store.Member);
-            store._client = new RaftKvClient(new RaftKvClientOptions { EndPoints = $"{store._address}", RequestTimeout = Until.Patience });
+            store._client = new RaftKvClient(new RaftKvClientOptions { EndPoints = $"{store._address}", RequestTimeout = Until.WaitLimit });
         }
         return store;
     }
 
     public static Task<KeyValueStore> OpenAsync(MemoryDirectory? directory = null) =>
-        KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = directory ?? new MemoryDirectory(), RequestTimeout = Until.Patience });
+        KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = directory ?? new MemoryDirectory(), RequestTimeout = Until.WaitLimit });
 
     /// <summary>Serves a store at the client's address, in place of the previous one.</summary>
     public async Task ServeAsync(KeyValueStore member)

@@ -64,7 +64,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
         IBackupTarget target = await emulators.OpenAsync(service, "idle", responses);
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new()
         {
-            Storage = new MemoryDirectory(), Backup = new() { Target = target, Interval = Interval, Timeout = Until.Patience },
+            Storage = new MemoryDirectory(), Backup = new() { Target = target, Interval = Interval, Timeout = Until.WaitLimit },
         });
         await store.PutAsync("k", "v");
         await Until.True(() => store.BackupStatus!.Revision == 2, "the key is saved");
@@ -208,14 +208,14 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
     private async Task<HostProcess> ServeAsync(string directory, params string[] flags)
     {
         HostProcess server = StartProgram(["serve", $"--data-dir={directory}", .. flags]);
-        await server.SaysAsync("ready to serve client requests");
+        await server.ReportsAsync("ready to serve client requests");
         return server;
     }
 
     private async Task<string> RunAsync(int exitCode, params string[] arguments)
     {
         HostProcess command = StartProgram(arguments);
-        Assert.True(exitCode == await command.Ended.WaitAsync(Until.Patience), command.Log);
+        Assert.True(exitCode == await command.Ended.WaitAsync(Until.WaitLimit), command.Log);
         AssertNoSecret(command.Log);
         return command.Log;
     }

@@ -119,7 +119,7 @@ public sealed class Emulators : IDisposable
             "-master.telemetry=false", "-master.peers=none", "-master.volumeSizeLimitMB=64", "-volume.max=50", "-volume.minFreeSpace=0",
             "-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", $"-s3.port={PortOf(Service.S3)}", $"-master.port={_firstPort + 2}",
             $"-volume.port={_firstPort + 3}", $"-filer.port={_firstPort + 4}");
-        await weed.SaysAsync("Start Seaweed S3 API Server");
+        await weed.ReportsAsync("Start Seaweed S3 API Server");
         using Amazon.S3.AmazonS3Client client = Clients.S3(NewHandler(), PortOf(Service.S3));
         await client.PutBucketAsync(Bucket);
         Task ProbeAsync() => client.PutObjectAsync(new() { BucketName = Bucket, Key = "probe", ContentBody = "1" });
@@ -130,7 +130,7 @@ public sealed class Emulators : IDisposable
     {
         await Start(
             Namespaces.Require("azurite-blob"), "--blobHost", "127.0.0.1", "--blobPort", $"{PortOf(Service.Azure)}", "--inMemoryPersistence",
-            "--disableTelemetry", "--skipApiVersionCheck", "--silent").SaysAsync("successfully listens");
+            "--disableTelemetry", "--skipApiVersionCheck", "--silent").ReportsAsync("successfully listens");
         await Clients.Azure(NewHandler(), PortOf(Service.Azure), Bucket).CreateAsync();
     }
 

@@ -79,9 +79,9 @@ public sealed class FailingServiceTests
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new()
         {
             Storage = new MemoryDirectory(),
-            RequestTimeout = Until.Patience,
+            RequestTimeout = Until.WaitLimit,
             StopTimeout = TimeSpan.FromSeconds(1),
-            Backup = new() { Target = target, Interval = brief, Timeout = hangs ? brief : Until.Patience },
+            Backup = new() { Target = target, Interval = brief, Timeout = hangs ? brief : Until.WaitLimit },
         });
 
         await Until.True(

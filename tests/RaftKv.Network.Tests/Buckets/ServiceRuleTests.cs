@@ -112,11 +112,11 @@ public sealed class ServiceRuleTests
         bucket.Received = bytes =>
         {
             time.Advance(TimeSpan.FromSeconds(bytes / BytesPerSecond));
-            stalls.Add(job.Stalled);
+            stalls.Add(job.TimeSinceProgress);
         };
 
         job.Start(() => job.SaveAsync("a", [new byte[4 << 20]]));
-        await job.Running!;
+        await job.Completion!;
 
         Assert.InRange(time.Now, BucketRequest.IdleTimeMax, TimeSpan.MaxValue);
         Assert.InRange(stalls.Max(), TimeSpan.Zero, new BackupOptions().Timeout);
@@ -159,14 +159,14 @@ public sealed class ServiceRuleTests
         KeyValueStore store = await KeyValueStore.OpenAsync(new()
         {
             Storage = new MemoryDirectory(),
-            RequestTimeout = Until.Patience,
+            RequestTimeout = Until.WaitLimit,
             Backup = new()
             {
                 Target = bucket.Target,
                 Interval = TimeSpan.FromMilliseconds(30),
                 FullInterval = TimeSpan.FromMilliseconds(fullMilliseconds),
                 Keep = 1,
-                Timeout = Until.Patience,
+                Timeout = Until.WaitLimit,
             },
         });
         await store.PutAsync("k", "v");
@@ -175,7 +175,7 @@ public sealed class ServiceRuleTests
     }
 
     private static Task<KeyValueStore> RestoreAsync(MockBucket bucket) => KeyValueStore.OpenAsync(
-        new() { Storage = new MemoryDirectory(), RequestTimeout = Until.Patience, Restore = new() { Target = bucket.Target } });
+        new() { Storage = new MemoryDirectory(), RequestTimeout = Until.WaitLimit, Restore = new() { Target = bucket.Target } });
 
     // Has a length, but leaves the reader's buffer as it is, so that gigabytes cost no time.
     private sealed class Blank(long bytes) : MemoryStream

@@ -26,7 +26,7 @@ internal sealed class HostedServer(TestNetwork network, TestHost host, string[] 
         TestHost[] hosts = [.. names.Select(network.AddHost)];
         HostedServer[] servers = [.. hosts.Select((host, at) => Start(network, host, cluster, programs.ElementAtOrDefault(at) ?? Present))];
         foreach (HostedServer server in servers)
-            await server.Process.SaysAsync("ready to serve client requests");
+            await server.Process.ReportsAsync("ready to serve client requests");
         return servers;
     }
 
@@ -57,7 +57,8 @@ internal sealed class HostedServer(TestNetwork network, TestHost host, string[] 
 
     /// <summary>Whether the member itself has a key.</summary>
     public async Task<bool> HasAsync(string key) =>
-        await TryCallAsync("kv/range", new { key = Encoding.UTF8.GetBytes(key), serializable = true, count_only = true }, Until.Patience) is { } found
+        await TryCallAsync(
+            "kv/range", new { key = Encoding.UTF8.GetBytes(key), serializable = true, count_only = true }, Until.WaitLimit) is { } found
         && found.TryGetProperty("count", out _);
 
     /// <summary>Calls the JSON gateway; null when that fails or takes too long.</summary>
@@ -66,8 +67,8 @@ internal sealed class HostedServer(TestNetwork network, TestHost host, string[] 
         using CancellationTokenSource deadline = new(time);
         try
         {
-            using HttpResponseMessage answer = await network.Http.PostAsJsonAsync($"http://{host.Name}:2379/v3/{path}", request, deadline.Token);
-            return answer.IsSuccessStatusCode ? await answer.Content.ReadFromJsonAsync<JsonElement>(deadline.Token) : null;
+            using HttpResponseMessage response = await network.Http.PostAsJsonAsync($"http://{host.Name}:2379/v3/{path}", request, deadline.Token);
+            return response.IsSuccessStatusCode ? await response.Content.ReadFromJsonAsync<JsonElement>(deadline.Token) : null;
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
         {
@@ -76,6 +77,6 @@ internal sealed class HostedServer(TestNetwork network, TestHost host, string[] 
     }
 
     private async Task<bool> LeadsAsync() =>
-        await TryCallAsync("maintenance/status", new { }, Until.Patience) is { } status && status.TryGetProperty("leader", out JsonElement leader)
+        await TryCallAsync("maintenance/status", new { }, Until.WaitLimit) is { } status && status.TryGetProperty("leader", out JsonElement leader)
         && leader.GetString() == status.GetProperty("header").GetProperty("member_id").GetString();
 }

@@ -16,20 +16,20 @@ public sealed class OwnMachineTests
             Peers = peers,
             Voters = 1,
             LogSegmentBytes = 64 * 1024,
-            RequestTimeout = Until.Patience,
+            RequestTimeout = Until.WaitLimit,
         };
         try
         {
-            await using RaftNode founder = await RaftNode.StartAsync(Options("a", $"{first.Address}"), new ListMachine(), Token);
-            await Until.True(() => founder.Status.IsReady, "it has founded");
-            await founder.ProposeAsync(new byte[] { 7 }, Token);
+            await using RaftNode initialMember = await RaftNode.StartAsync(Options("a", $"{first.Address}"), new ListMachine(), Token);
+            await Until.True(() => initialMember.Status.IsReady, "it has founded");
+            await initialMember.ProposeAsync(new byte[] { 7 }, Token);
             ListMachine machine = new();
 
             await using RaftNode later = await RaftNode.StartAsync(Options("b", $"{first.Address},{second.Address}"), machine, Token);
 
             await Until.True(() => machine.Commands is [[7]], "it has the command");
             Assert.Equal(second.Address, later.ListenEndPoint);
-            Assert.NotEqual(founder.NodeId, later.NodeId);
+            Assert.NotEqual(initialMember.NodeId, later.NodeId);
         }
         finally
         {

@@ -14,15 +14,17 @@ public sealed class PeersScenarioTests
     {
         using PeersWorld world = new(seed, isPlain: true);
         SimulatedReplica[] replicas = Start(world, 4);
-        (SimulatedReplica first, SimulatedReplica[] founders, SimulatedReplica bystander) = (replicas[0], replicas[1..3], replicas[3]);
+        (SimulatedReplica first, SimulatedReplica[] initialMembers, SimulatedReplica bystander) = (replicas[0], replicas[1..3], replicas[3]);
         world.AnchorNode = bystander.Node.Id;
 
         // An initial member bootstraps only when all nodes have responded after its own binding. The first does not respond to the other two.
-        world.LosesProbe = (asker, asked) => (asked == first && founders.Contains(asker) && BindingFile.Read(asker.Node.Disk.Root) is not null)
-            || (asker == first && founders.Contains(asked) && world.Founded is not null);
+        world.LosesProbe = (asker, requested) =>
+            (requested == first && initialMembers.Contains(asker) && BindingFile.Read(asker.Node.Disk.Root) is not null)
+            || (asker == first && initialMembers.Contains(requested) && world.Founded is not null);
         world.RunUntil(() => world.Founded is not null, "the first founder has begun");
-        Array.ForEach(founders, founder => Cut(world, first, founder));
-        world.RunUntil(() => bystander.Finder.Waiting.Contains($"cluster at {first.Address}", StringComparison.Ordinal), "the bystander has seen it");
+        Array.ForEach(initialMembers, initialMember => Cut(world, first, initialMember));
+        world.RunUntil(
+            () => bystander.Finder.WaitReason.Contains($"cluster at {first.Address}", StringComparison.Ordinal), "the bystander has seen it");
         world.Crash(first);
 
         world.UntilWritten(bystander, "the other founders have begun, and the bystander has joined");
@@ -32,7 +34,7 @@ public sealed class PeersScenarioTests
     [MemberData(nameof(Timings))]
     public void A_moved_leaders_address_is_recorded_even_if_its_followers_connected_without_a_probe(ulong seed)
     {
-        using PeersWorld world = Founded(seed);
+        using PeersWorld world = Bootstrapped(seed);
         SimulatedNode leader = world.Cluster.Leader!;
         SimulatedReplica[] followers = [.. world.Running.Where(replica => replica.Node != leader)];
         Array.ForEach(followers, world.Crash);
@@ -42,7 +44,7 @@ public sealed class PeersScenarioTests
         world.Run(100);
         world.Crash(world.Running[0]);
         Cut(world, followers[0], followers[1]);
-        world.LosesProbe = (asker, asked) => asked.Node == leader && asker.Node != leader;
+        world.LosesProbe = (asker, requested) => requested.Node == leader && asker.Node != leader;
         SimulatedReplica[] moved = [.. world.Cluster.Nodes.Select(node => world.Start(node, $"10.0.1.{node.Id}:7001"))];
         world.RunUntil(() => moved.All(replica => replica.Node == leader || IsRecorded(replica)), "the followers are recorded");
         world.Cuts.Clear();
@@ -59,8 +61,8 @@ public sealed class PeersScenarioTests
     [MemberData(nameof(Timings))]
     public void A_restored_copy_stays_separate_when_the_original_probes_it(ulong seed)
     {
-        using PeersWorld original = Founded(seed);
-        using PeersWorld copy = Founded(seed);
+        using PeersWorld original = Bootstrapped(seed);
+        using PeersWorld copy = Bootstrapped(seed);
         Array.ForEach([.. copy.Running], copy.Crash);
         copy.Run(6000);
         original.ShareNetworkWith(copy);
@@ -80,7 +82,7 @@ public sealed class PeersScenarioTests
         original.UntilWritten(original.Running[0], "the original writes");
     }
 
-    private static PeersWorld Founded(ulong seed)
+    private static PeersWorld Bootstrapped(ulong seed)
     {
         PeersWorld world = new(seed, isPlain: true);
         Start(world, 3);

@@ -37,7 +37,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
     {
         try
         {
-            Tell(steps);
+            Report(steps);
             if (steps > 0 && Random.Chance(0.4))
                 AddSecondDeployment(steps);
             Check();
@@ -55,7 +55,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
 
     public void Dispose() => _world.Dispose();
 
-    private void Tell(int steps)
+    private void Report(int steps)
     {
         _world.Ticked = Ticked;
         Found();
@@ -228,7 +228,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         bool isCopy = Random.Chance(0.5);
         using PeersStory other = new(isCopy ? seed : ~seed);
         if (isCopy)
-            other.Tell(steps);
+            other.Report(steps);
         foreach (SimulatedReplica replica in other._world.Running.ToArray())
             other.Down(replica, keepsVolume: true);
         while (!isCopy && other._world.Cluster.Nodes.Count < _world.Cluster.Nodes.Count)

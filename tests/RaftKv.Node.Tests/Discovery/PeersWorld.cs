@@ -48,7 +48,7 @@ internal sealed class PeersWorld : IDisposable
             Seed = seed,
             Members = 0,
             Voters = Voters,
-            Formats = LibraryFormat.With(1, MachineFormatMax),
+            Formats = LibraryFormat.RangeFor(1, MachineFormatMax),
             OpenMachine = OpenMachine,
             LogBytesKeptMax = Random.Chance(0.5) ? 0 : 1 << 20,
             OrdinalOf = node => placement(node).Ordinal,
@@ -182,32 +182,32 @@ internal sealed class PeersWorld : IDisposable
     /// <summary>Schedules an action, which is skipped if the given replica has exited by then.</summary>
     public void After(int millis, SimulatedReplica? of, Action act) => _events.Enqueue((of, act), (_millis + 1 + millis, _planned++));
 
-    public void Probe(SimulatedReplica asker, string address, PeerReport question) => After(Random.Next(ProbeMillisMax), null, () =>
+    public void Probe(SimulatedReplica asker, string address, PeerReport query) => After(Random.Next(ProbeMillisMax), null, () =>
     {
-        SimulatedReplica? asked = address == asker.Local && !asker.IsOver
+        SimulatedReplica? requested = address == asker.Local && !asker.IsOver
             ? asker
             : Everybody.FirstOrDefault(replica => replica.Address == address && (replica == asker || replica.Node != asker.Node));
-        if (asked is not null && question.Joins == asked.Node.Id && !asker.IsOver && !_running.Contains(asked) && !question.HasCluster)
+        if (requested is not null && query.JoinTarget == requested.Node.Id && !asker.IsOver && !_running.Contains(requested) && !query.HasCluster)
             throw new SimulationException($"Member {asker.Node.Id} asks to join the other deployment, at {address}.");
-        PeerReport? answer = asked is not null && Passes(asker, asked) && LosesProbe?.Invoke(asker, asked) != true
-            ? OverTheWire(asked.Finder.Answer(OverTheWire(question, asker.Local), asked.Local), asked.Local)
+        PeerReport? response = requested is not null && Passes(asker, requested) && LosesProbe?.Invoke(asker, requested) != true
+            ? OverTheWire(requested.Finder.RespondToProbe(OverTheWire(query, asker.Local), requested.Local), requested.Local)
             : null;
-        if (answer is not null && Passes(asked!, asker))
-            After(Random.Next(ProbeMillisMax), asker, () => asker.Finder.Answered(address, answer, asker.Local));
+        if (response is not null && Passes(requested!, asker))
+            After(Random.Next(ProbeMillisMax), asker, () => asker.Finder.OnProbeResponse(address, response, asker.Local));
         else
-            After(Random.Chance(0.5) ? 0 : 5000, asker, () => asker.Finder.Unanswered(address, "silent"));
+            After(Random.Chance(0.5) ? 0 : 5000, asker, () => asker.Finder.OnProbeFailed(address, "silent"));
     });
 
-    public void Bound(SimulatedReplica replica, Configuration founding)
+    public void Bound(SimulatedReplica replica, Configuration bootstrap)
     {
-        Foundings.Add(founding);
+        Foundings.Add(bootstrap);
         After(Random.Next(3 * ProbeMillisMax), replica, () => Interrupt?.Invoke(replica));
     }
 
-    public void Bootstrapped(SimulatedReplica replica, Configuration founding)
+    public void Bootstrapped(SimulatedReplica replica, Configuration bootstrap)
     {
-        if (!(Founded ??= founding).Equals(founding))
-            throw new SimulationException($"Two clusters were founded: {Founded}, and by member {replica.Node.Id} {founding}.");
+        if (!(Founded ??= bootstrap).Equals(bootstrap))
+            throw new SimulationException($"Two clusters were founded: {Founded}, and by member {replica.Node.Id} {bootstrap}.");
         After(Random.Next(3 * ProbeMillisMax), replica, () => Interrupt?.Invoke(replica));
     }
 
@@ -219,7 +219,7 @@ internal sealed class PeersWorld : IDisposable
     }
 
     private static string Describe(SimulatedReplica replica) =>
-        $"{replica.Node.Id} at {replica.Address}, leader {replica.Status.Leader}, {replica.Status.Configuration}: {replica.Finder.Waiting}";
+        $"{replica.Node.Id} at {replica.Address}, leader {replica.Status.Leader}, {replica.Status.Configuration}: {replica.Finder.WaitReason}";
 
     private static PeerReport OverTheWire(PeerReport report, string address) =>
         PeerReportCodec.Decode(PeerReportCodec.Encode(report.Address.Length > 0 ? report : report with { Address = address }))!;
@@ -247,7 +247,7 @@ internal sealed class PeersWorld : IDisposable
             if (to.Peers.GetValueOrDefault(from.Node.Id) == from.Address || to.StartedAt < from.StartedAt)
                 throw new SimulationException($"Member {from.Node.Id} at {from.Address} connects to {to.Address}, of the other deployment.");
             if (!to.Peers.ContainsKey(from.Node.Id))
-                to.Finder.Knocked(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Local));
+                to.Finder.OnUnknownPeerConnected(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Local));
         }
     }
 
@@ -285,7 +285,7 @@ internal sealed class PeersWorld : IDisposable
             {
                 // The real transport rejects an unknown node with an empty log.
                 if (from.Status.Last.Index > LogIndex.Zero)
-                    to.Finder.Knocked(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Local));
+                    to.Finder.OnUnknownPeerConnected(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Local));
             }
         }
     }

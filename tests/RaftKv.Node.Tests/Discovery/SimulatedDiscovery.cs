@@ -33,13 +33,13 @@ internal sealed class SimulatedDiscovery(PeersWorld world)
     {
         if (world.Random.Chance(FailureChance))
         {
-            asker.Finder.Found([], world.Random.Chance(0.5) ? "it failed" : "");
+            asker.Finder.OnLookupCompleted([], world.Random.Chance(0.5) ? "it failed" : "");
             return;
         }
 
         IEnumerable<string> shown = _past[^(1 + (IsStale ? world.Random.Next(_past.Count) : 0))]
             .Where(one => one.Node.Value % Islands == asker.Node.Id.Value % Islands && !world.Random.Chance(OmissionChance))
             .Select(static one => one.Address);
-        asker.Finder.Found([.. shown, world.Anchor], "");
+        asker.Finder.OnLookupCompleted([.. shown, world.Anchor], "");
     });
 }

@@ -9,7 +9,7 @@ using RaftKv.Testing.World;
 namespace RaftKv.Node.Tests.Discovery;
 
 /// <summary>One run of a simulated member, with the production <see cref="PeerFinder"/>.</summary>
-internal sealed class SimulatedReplica : IPeerPort
+internal sealed class SimulatedReplica : IPeerFinderHost
 {
     private readonly PeersWorld _world;
     private SimulatedMembership? _change;
@@ -23,15 +23,15 @@ internal sealed class SimulatedReplica : IPeerPort
         PeerFinderOptions options = new()
         {
             Self = node.Id,
-            Run = (long)world.Random.NextUInt64(),
+            RunId = (long)world.Random.NextUInt64(),
             Voters = world.Voters,
-            MayFound = true,
+            MayBootstrap = true,
             ListedPeers = world.ListedPeers,
             Zone = world.Cluster.Options.ZoneOf!(node.Id),
             Ordinal = world.Cluster.Options.OrdinalOf!(node.Id),
             Formats = node.Formats,
             ActivatesFormats = true,
-            Bound = BindingFile.Read(node.Disk.Root),
+            StoredBinding = BindingFile.Read(node.Disk.Root),
         };
         Finder = new PeerFinder(options, this, new SplittableRandom(world.Random.NextUInt64()));
     }
@@ -76,7 +76,7 @@ internal sealed class SimulatedReplica : IPeerPort
     /// <summary>Every cluster here is bootstrapped by discovery, so it has an identity from its first entry.</summary>
     public bool HasCommittedIdentity => Status.Commit > LogIndex.Zero;
 
-    public long Disk => Node.Driver!.Incarnation;
+    public long Incarnation => Node.Driver!.Incarnation;
 
     public void Pause(int millis)
     {
@@ -112,18 +112,18 @@ internal sealed class SimulatedReplica : IPeerPort
 
     public void LookUp() => _world.Discovery.LookUp(this);
 
-    public void Ask(string address, PeerReport question) => _world.Probe(this, address, question);
+    public void SendProbe(string address, PeerReport request) => _world.Probe(this, address, request);
 
-    public void Bind(PeerReport own)
+    public void Bind(PeerReport report)
     {
-        BindingFile.Write(Node.Disk.Root, own);
-        _world.Bound(this, own.Founding!);
+        BindingFile.Write(Node.Disk.Root, report);
+        _world.Bound(this, report.Proposal!);
     }
 
-    public void Bootstrap(Configuration founding)
+    public void Bootstrap(Configuration proposal)
     {
-        _world.Bootstrapped(this, founding);
-        Node.Driver!.Handle(new BootstrapInput(founding));
+        _world.Bootstrapped(this, proposal);
+        Node.Driver!.Handle(new BootstrapInput(proposal));
     }
 
     public void Change(MembershipChange change) => _change = Node.Change(change);
@@ -134,10 +134,10 @@ internal sealed class SimulatedReplica : IPeerPort
         Peers = peers;
     }
 
-    public void Tell(DiscoveryEvent happening, string sentence) => _world.Note($"{Node.Id}: {sentence}");
+    public void Log(DiscoveryEvent kind, string message) => _world.Note($"{Node.Id}: {message}");
 
-    public void ReportClusters(PeerReport one, PeerReport other) =>
-        throw new SimulationException($"Member {Node.Id} reports two clusters, at {one.Address} and {other.Address}.");
+    public void ReportClusterMismatch(PeerReport first, PeerReport other) =>
+        throw new SimulationException($"Member {Node.Id} reports two clusters, at {first.Address} and {other.Address}.");
 
     // The report is true only if a restored copy of the deployment runs this member too.
     public void ReportDuplicate(PeerReport other)

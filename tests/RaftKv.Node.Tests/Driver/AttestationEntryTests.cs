@@ -21,7 +21,7 @@ public sealed class AttestationEntryTests
         Entry configured = new(At(1), EntryKind.Configuration, ConfigurationCodec.Encode(raised));
         AppliedInput applied = Apply(configured, Command(2), Command(3), Slice(4, 7), Command(5));
         Assert.Equal(["1/4 07 after 2"], _opened);
-        Assert.Equal([1, 2, 3], applied.Results.Select(answer => answer.RequestId));
+        Assert.Equal([1, 2, 3], applied.Results.Select(response => response.RequestId));
         Assert.Equal(3, _machine.Count);
     }
 
@@ -46,7 +46,7 @@ public sealed class AttestationEntryTests
     private Entry Command(long index)
     {
         byte[] envelope = new byte[CommandEnvelope.HeaderBytes + 1];
-        CommandEnvelope.Seal(envelope, new NodeId(1), 5, ++_requests);
+        CommandEnvelope.WriteHeader(envelope, new NodeId(1), 5, ++_requests);
         return new Entry(At(index), EntryKind.Command, envelope);
     }
 

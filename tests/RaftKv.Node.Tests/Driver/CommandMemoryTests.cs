@@ -83,7 +83,7 @@ public sealed class CommandMemoryTests
         for (int i = 0; i < count; i++)
         {
             AwaitedProposal proposal = new(BitConverter.GetBytes(_proposed++), _leader.Pool);
-            _memory.Add(proposal.Lent!.Value.Memory);
+            _memory.Add(proposal.RentedBuffer!.Value.Memory);
             _leader.Input(proposal);
         }
     }

@@ -28,7 +28,7 @@ public sealed class FailingMachineTests
     private static Entry EntryAt(int index)
     {
         byte[] envelope = new byte[CommandEnvelope.HeaderBytes + 1];
-        CommandEnvelope.Seal(envelope, Self, 1, index);
+        CommandEnvelope.WriteHeader(envelope, Self, 1, index);
         return new Entry(new LogPosition(new Term(3), new LogIndex(index)), EntryKind.Command, envelope);
     }
 

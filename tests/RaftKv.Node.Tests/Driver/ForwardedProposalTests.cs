@@ -14,7 +14,7 @@ public sealed class ForwardedProposalTests
     public void A_forwarded_proposal_completes_when_its_entry_is_applied_locally()
     {
         Forward();
-        _member.ReceiveAnswer(1, ProposeStatus.Appended);
+        _member.ReceiveResponse(1, ProposeStatus.Appended);
         Assert.False(_proposal.HasEnded);
         _member.ReceiveEntries(1, ScriptedMember.Noop(1, 1), _member.Appended(1, 2));
         Assert.Equal(new LogIndex(2), _proposal.Result!.Value.Position.Index);
@@ -25,7 +25,7 @@ public sealed class ForwardedProposalTests
     {
         // The message was duplicated: the first copy was appended, the leader was deposed, and the second copy was rejected.
         Forward();
-        _member.ReceiveAnswer(1, ProposeStatus.NotLeader);
+        _member.ReceiveResponse(1, ProposeStatus.NotLeader);
         Assert.False(_proposal.HasEnded);
         _member.ReceiveEntries(2, ScriptedMember.Noop(1, 1), _member.Appended(1, 2), ScriptedMember.Noop(2, 3));
         Assert.Equal(new LogIndex(2), _proposal.Result!.Value.Position.Index);
@@ -68,7 +68,7 @@ public sealed class ForwardedProposalTests
     public void A_proposal_that_the_leader_rejects_fails_immediately(ProposeStatus status, RaftKvError error)
     {
         Forward();
-        _member.ReceiveAnswer(1, status);
+        _member.ReceiveResponse(1, status);
         Assert.Equal((error, WriteOutcome.NotApplied), (_proposal.Failure!.Error, _proposal.Failure.Outcome));
         Assert.Equal(ScriptedMember.Leader, _proposal.Failure.LeaderHint);
     }

@@ -21,7 +21,7 @@ public sealed class LogRetentionTests
         LogRetention retention = Applied(entryBytes, givesState: true);
         retention.PeerApplied(new NodeId(3), Last);
 
-        Assert.Equal(go ? Last : null, retention.Next(Last, nowTick: 1));
+        Assert.Equal(go ? Last : null, retention.NextRelease(Last, nowTick: 1));
     }
 
     [Fact]
@@ -31,7 +31,7 @@ public sealed class LogRetentionTests
         retention.PeerApplied(new NodeId(3), new LogIndex(2));
         _isShort = true;
 
-        Assert.Equal(new LogIndex(2), retention.Next(Last, nowTick: 1));
+        Assert.Equal(new LogIndex(2), retention.NextRelease(Last, nowTick: 1));
     }
 
     [Theory]
@@ -40,21 +40,21 @@ public sealed class LogRetentionTests
     public void A_lasting_disk_space_shortage_releases_entries_if_lagging_members_can_get_a_snapshot(bool givesState)
     {
         LogRetention retention = Applied(100, givesState);
-        Assert.Null(retention.Next(Last, nowTick: 100));
+        Assert.Null(retention.NextRelease(Last, nowTick: 100));
         _isShort = true;
 
-        Assert.Null(retention.Next(Last, nowTick: 120));
-        Assert.Equal(givesState ? Last : null, retention.Next(Last, nowTick: 121));
+        Assert.Null(retention.NextRelease(Last, nowTick: 120));
+        Assert.Equal(givesState ? Last : null, retention.NextRelease(Last, nowTick: 121));
     }
 
     [Fact]
     public void Low_disk_space_reduces_the_log_retained_for_a_lagging_member()
     {
         LogRetention retention = Applied(1 << 20, givesState: true);
-        Assert.Null(retention.Next(Last, nowTick: 1));
+        Assert.Null(retention.NextRelease(Last, nowTick: 1));
         _isLow = true;
 
-        Assert.InRange(retention.Next(Last, nowTick: 2)!.Value.Value, 5, 9);
+        Assert.InRange(retention.NextRelease(Last, nowTick: 2)!.Value.Value, 5, 9);
     }
 
     [Fact]
@@ -63,11 +63,11 @@ public sealed class LogRetentionTests
         OpenSnapshot snapshot = new();
         LogRetention retention = Applied(1 << 20, givesState: true, snapshot);
         retention.PeerApplied(new NodeId(3), Last);
-        Assert.Null(retention.Next(Last, nowTick: 100));
+        Assert.Null(retention.NextRelease(Last, nowTick: 100));
         Assert.False(snapshot.IsCancelled);
         _isLow = true;
 
-        Assert.Equal(Last, retention.Next(Last, nowTick: 101));
+        Assert.Equal(Last, retention.NextRelease(Last, nowTick: 101));
         Assert.True(snapshot.IsCancelled);
     }
 
@@ -79,7 +79,7 @@ public sealed class LogRetentionTests
         OpenSnapshot snapshot = new(sentBytes);
         LogRetention retention = Applied(1 << 20, givesState: true, snapshot, keptBytesMax: 1 << 20);
 
-        Assert.Equal(isCancelled, retention.Next(Last, nowTick: 100) is not null);
+        Assert.Equal(isCancelled, retention.NextRelease(Last, nowTick: 100) is not null);
         Assert.Equal(isCancelled, snapshot.IsCancelled);
     }
 
@@ -88,11 +88,11 @@ public sealed class LogRetentionTests
     {
         LogRetention retention = Applied(1 << 20, givesState: true, new OpenSnapshot(sentBytes: 20 << 20), keptBytesMax: 1 << 20);
         retention.Transfers.Closed(LogIndex.Zero, nowTick: 1);
-        Assert.Null(retention.Next(Last, nowTick: 2));
+        Assert.Null(retention.NextRelease(Last, nowTick: 2));
 
         retention.PeerApplied(new NodeId(3), Last);
 
-        Assert.Equal(Last, retention.Next(Last, nowTick: 3));
+        Assert.Equal(Last, retention.NextRelease(Last, nowTick: 3));
     }
 
     [Fact]
@@ -100,10 +100,10 @@ public sealed class LogRetentionTests
     {
         OpenSnapshot snapshot = new();
         LogRetention retention = Applied(100, givesState: true, snapshot);
-        Assert.Null(retention.Next(Last, nowTick: 1));
+        Assert.Null(retention.NextRelease(Last, nowTick: 1));
         _erased = Last;
 
-        Assert.Equal(Last, retention.Next(Last, nowTick: 2));
+        Assert.Equal(Last, retention.NextRelease(Last, nowTick: 2));
         Assert.True(snapshot.IsCancelled);
     }
 
@@ -119,7 +119,7 @@ public sealed class LogRetentionTests
             GivesState = givesState,
             LogBytesKeptMax = keptBytesMax,
             LogBytesKeptWhenLow = 3 << 20,
-            IsShortOfRoom = () => _isShort,
+            IsShortOfSpace = () => _isShort,
             IsLowOnSpace = () => _isLow,
             ErasedThrough = () => _erased,
         };

@@ -75,7 +75,7 @@ public sealed class MembershipPolicyTests
             .. decision.Removed.Select(member => $"x{member}"),
         ];
         Assert.Equal(expected, string.Join(' ', steps));
-        Assert.True(decision is null || decision.Words.Contains(", because ", StringComparison.Ordinal));
+        Assert.True(decision is null || decision.Description.Contains(", because ", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -88,10 +88,10 @@ public sealed class MembershipPolicyTests
             int wanted = 1 + 2 * random.Range(0, 3);
             string words = string.Join(' ', Enumerable.Range(0, random.Range(1, 10)).Select(at =>
                 $"{(at == 0 || random.Chance(0.5) ? 'V' : 'L')}{(at == 0 ? "" : states[random.Range(0, states.Length)])}:{random.Range(0, 3)}"));
-            MemberView[] members = Parse(words);
+            MemberHealth[] members = Parse(words);
             for (int steps = 0; MembershipPolicy.Decide(members, Rules(wanted)) is { } decision; steps++)
             {
-                MemberView[] next =
+                MemberHealth[] next =
                 [
                     .. members.Where(member => !decision.Removed.Contains(member.Id)).Select(member => member with
                     {
@@ -99,13 +99,15 @@ public sealed class MembershipPolicyTests
                             : decision.Demoted.Contains(member.Id) ? MemberKind.Learner : member.Kind,
                     }),
                 ];
-                Assert.True(Borne(next) >= Borne(members) && Voters(next) >= Math.Min(wanted, Voters(members)) && steps < 20, $"{wanted}: {words}");
+                Assert.True(FailuresTolerated(next) >= FailuresTolerated(members) && Voters(next) >= Math.Min(wanted, Voters(members))
+                    && steps < 20, $"{wanted}: {words}");
                 members = next;
             }
         }
 
-        static int Voters(MemberView[] members) => members.Count(member => member.Votes);
-        static int Borne(MemberView[] members) => members.Count(member => member is { Votes: true, IsHealthy: true }) - (Voters(members) / 2 + 1);
+        static int Voters(MemberHealth[] members) => members.Count(member => member.HasVote);
+        static int FailuresTolerated(MemberHealth[] members) =>
+            members.Count(member => member is { HasVote: true, IsHealthy: true }) - (Voters(members) / 2 + 1);
     }
 
     [Fact]
@@ -138,20 +140,20 @@ public sealed class MembershipPolicyTests
     public void The_ordinal_is_the_number_that_ends_the_name_of_a_statefulsets_pod(string host, int? ordinal) =>
         Assert.Equal(ordinal, Workers.HostOrdinal.Of(host));
 
-    private static PolicyRules Rules(int wanted) => new(wanted, Steady, Replace, Remove);
+    private static MembershipRules Rules(int wanted) => new(wanted, Steady, Replace, Remove);
 
-    private static MemberView[] Parse(string members) => [.. members.Split(' ').Select((word, at) =>
+    private static MemberHealth[] Parse(string members) => [.. members.Split(' ').Select((word, at) =>
     {
         string[] parts = word.Split(':');
         string state = parts[0][1..];
-        return new MemberView(new NodeId(at + 1), word[0] == 'V' ? MemberKind.Voter : MemberKind.Learner)
+        return new MemberHealth(new NodeId(at + 1), word[0] == 'V' ? MemberKind.Voter : MemberKind.Learner)
         {
             IsLeader = at == 0,
-            SilentTicks = state switch { "absent" => Replace - 1, "dead" => Replace, "gone" => Remove, _ => 0 },
-            IsAbsent = state is "absent" or "dead" or "gone" or "killed",
+            UnreachableTicks = state switch { "absent" => Replace - 1, "dead" => Replace, "gone" => Remove, _ => 0 },
+            IsUnreachable = state is "absent" or "dead" or "gone" or "killed",
             IsBehind = state is "behind" or "hung",
             BehindTicks = state switch { "behind" => Replace - 1, "hung" => Replace, _ => 0 },
-            IsProven = state == "",
+            IsStable = state == "",
             StableTicks = state == "" ? Remove : Steady,
             UptimeTicks = state == "" ? Remove : Steady,
             HasCrashed = state == "crashed",
@@ -159,7 +161,7 @@ public sealed class MembershipPolicyTests
             IsDraining = state is "draining" or "killed",
             StoppingTicks = state == "draining" ? Steady : 0,
             IsReleased = state == "released",
-            FitTicks = state switch { "" or "unproven" or "crashed" => Steady, "new" => Steady - 1, _ => null },
+            EligibleTicks = state switch { "" or "unproven" or "crashed" => Steady, "new" => Steady - 1, _ => null },
             Zone = parts.ElementAtOrDefault(1),
             Ordinal = parts is [_, _, var ordinal] ? ordinal[0] - '0' : null,
         };

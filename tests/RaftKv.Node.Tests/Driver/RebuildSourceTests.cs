@@ -21,7 +21,7 @@ public sealed class RebuildSourceTests
     public void A_member_whose_peers_were_all_replaced_fetches_from_the_new_members()
     {
         Run(ticks: 30, isLed: true);
-        Assert.Contains(Four, _member.Asked);
+        Assert.Contains(Four, _member.Requested);
         Assert.Contains(Four, _member.FetchedFrom);
 
         Assert.Equal([Four, Five], SourcesAfter(Replaced, isLed: true));

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Tests.Driver;
 /// <summary>Source: <see cref="Membership"/>: when a member accepts that it was removed.</summary>
 public sealed class RemovalTests
 {
-    private static readonly Configuration Founding = Configuration.Of(2, 3);
+    private static readonly Configuration Bootstrap = Configuration.Of(2, 3);
     private static readonly Configuration AsLearner = new([new NodeId(2), new NodeId(3)], learners: [ScriptedMember.Self]);
     private static readonly Configuration AsVoter = Configuration.Of(1, 2, 3);
 
@@ -18,15 +18,15 @@ public sealed class RemovalTests
     public void A_member_admitted_and_promoted_in_one_append_accepts_removal_only_after_that_commits(
         long commit, bool believes)
     {
-        ScriptedMember member = new(isFounder: false);
+        ScriptedMember member = new(isInitialMember: false);
         member.ReceiveEntries(
             1,
             [
-                ScriptedMember.Members(1, 1, Founding), ScriptedMember.Members(1, 2, AsLearner), ScriptedMember.Members(1, 3, AsVoter),
+                ScriptedMember.Members(1, 1, Bootstrap), ScriptedMember.Members(1, 2, AsLearner), ScriptedMember.Members(1, 3, AsVoter),
             ],
             new LogIndex(commit));
 
-        member.Input(new MembersHeardInput(ScriptedMember.Leader, new MemberNotice(default, new LogIndex(4), true, Founding)));
+        member.Input(new MembersHeardInput(ScriptedMember.Leader, new MemberNotice(default, new LogIndex(4), true, Bootstrap)));
 
         Assert.Equal(believes ? RaftKvError.Removed : null, member.Driver.StopReason?.Error);
     }
@@ -36,10 +36,10 @@ public sealed class RemovalTests
     [InlineData(4, false)]
     public void A_removal_notice_that_is_outdated_or_uncommitted_is_ignored(long index, bool isCommitted)
     {
-        ScriptedMember member = new(isFounder: false);
-        member.ReceiveEntries(1, ScriptedMember.Members(1, 1, Founding), ScriptedMember.Noop(1, 2), ScriptedMember.Members(1, 3, AsLearner));
+        ScriptedMember member = new(isInitialMember: false);
+        member.ReceiveEntries(1, ScriptedMember.Members(1, 1, Bootstrap), ScriptedMember.Noop(1, 2), ScriptedMember.Members(1, 3, AsLearner));
 
-        member.Input(new MembersHeardInput(ScriptedMember.Leader, new MemberNotice(default, new LogIndex(index), isCommitted, Founding)));
+        member.Input(new MembersHeardInput(ScriptedMember.Leader, new MemberNotice(default, new LogIndex(index), isCommitted, Bootstrap)));
 
         Assert.Null(member.Driver.StopReason);
     }
@@ -57,14 +57,14 @@ public sealed class RemovalTests
             member.Input(TickInput.Instance);
             member.ReceiveHeartbeat(1);
         }
-        Assert.Empty(member.Asked);
+        Assert.Empty(member.Requested);
         for (int ticks = 0; ticks < 20; ticks++)
             member.Input(TickInput.Instance);
-        Assert.Contains(new NodeId(2), member.Asked);
-        Assert.Contains(new NodeId(3), member.Asked);
+        Assert.Contains(new NodeId(2), member.Requested);
+        Assert.Contains(new NodeId(3), member.Requested);
         Assert.True(member.Driver.IsRebuilding);
 
-        member.Input(new MembersHeardInput(ScriptedMember.Leader, new MemberNotice(default, new LogIndex(index), isCommitted, Founding)));
+        member.Input(new MembersHeardInput(ScriptedMember.Leader, new MemberNotice(default, new LogIndex(index), isCommitted, Bootstrap)));
 
         Assert.Equal(believes ? RaftKvError.Removed : null, member.Driver.StopReason?.Error);
     }

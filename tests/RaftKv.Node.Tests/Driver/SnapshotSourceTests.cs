@@ -6,7 +6,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: <see cref="Installation"/>: a lagging member finds a working source although the leader keeps releasing its log.</summary>
+/// <summary>Source: <see cref="SnapshotInstaller"/>: a lagging member finds a working source although the leader keeps releasing its log.</summary>
 public sealed class SnapshotSourceTests
 {
     private static readonly NodeId Leader = ScriptedMember.Leader;

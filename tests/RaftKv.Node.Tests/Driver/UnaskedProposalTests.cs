@@ -15,15 +15,15 @@ public sealed class UnaskedProposalTests
         LoneLeader leader = new();
         leader.Write();
         leader.Apply();
-        AwaitedProposal asked = new(43);
+        AwaitedProposal requested = new(43);
         leader.Input(_proposal);
-        leader.Input(asked);
+        leader.Input(requested);
         Assert.False(_proposal.HasEnded);
         leader.Write();
         Assert.Equal(leader.Driver.Commit, _proposal.Result!.Value.Position.Index.Next);
-        Assert.False(asked.HasEnded);
+        Assert.False(requested.HasEnded);
         leader.Apply();
-        Assert.True(asked.HasEnded);
+        Assert.True(requested.HasEnded);
         Assert.Equal(2, leader.Machine.Commands.Length);
         Assert.Equal(0, leader.Driver.PendingProposals);
     }
@@ -34,7 +34,7 @@ public sealed class UnaskedProposalTests
         ScriptedMember member = new();
         member.ReceiveHeartbeat(1);
         member.Input(_proposal);
-        member.ReceiveAnswer(1, ProposeStatus.Appended);
+        member.ReceiveResponse(1, ProposeStatus.Appended);
         Assert.False(_proposal.HasEnded);
         member.ReceiveEntries(1, ScriptedMember.Noop(1, 1), member.Appended(1, 2));
         Assert.Equal(new LogIndex(2), _proposal.Result!.Value.Position.Index);

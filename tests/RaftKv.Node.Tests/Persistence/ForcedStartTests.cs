@@ -15,7 +15,7 @@ public sealed class ForcedStartTests
     private static readonly NodeId Self = new(2);
     private static readonly NodeIdentity Old = new("orders", Self, 77);
     private static readonly EndPoint Address = new DnsEndPoint("two", 7002);
-    private static readonly Configuration Founding = new(
+    private static readonly Configuration Bootstrap = new(
         [new NodeId(1), Self, new NodeId(3)],
         incarnations: [new MemberIncarnation(Self, 5)],
         addresses: [new MemberAddress(Self, MemberEndPoint.Format(Address)), new MemberAddress(new NodeId(1), "one:7001")],
@@ -67,7 +67,7 @@ public sealed class ForcedStartTests
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         Fill(disk.Root, groups: 1);
-        IdentityFile.Announce(disk.Root, Old with { ClusterId = "orders-2" });
+        IdentityFile.WriteNext(disk.Root, Old with { ClusterId = "orders-2" });
 
         ForcedCluster forced = ClusterRecovery.ForceNewCluster(disk.Root, "orders-2");
 
@@ -103,7 +103,7 @@ public sealed class ForcedStartTests
         SimulatedDisk empty = new(new SplittableRandom(1));
         Assert.Equal(RaftKvError.WrongDirectory, Refusal(empty.Root, "orders-2").Error);
         SimulatedDisk witness = new(new SplittableRandom(1));
-        Fill(witness.Root, groups: 1, new Configuration(Founding.Voters, witnesses: [Self]));
+        Fill(witness.Root, groups: 1, new Configuration(Bootstrap.Voters, witnesses: [Self]));
         RaftKvException refused = Refusal(witness.Root, "orders-2");
         Assert.Equal(RaftKvError.WrongDirectory, refused.Error);
         Assert.EndsWith("it is a witness and stores no data.", refused.Message, StringComparison.Ordinal);
@@ -117,7 +117,7 @@ public sealed class ForcedStartTests
         LogPosition taken = new(new Term(9), new LogIndex(40));
         using (IStorageDirectory files = disk.Root.OpenDirectory("wal"))
         using (WriteAheadLog log = WriteAheadLog.Open(files, new WalOptions()))
-            new EntryStore(log, default, Founding).Replacement.Begin(taken, Founding);
+            new EntryStore(log, default, Bootstrap).Replacement.Begin(taken, Bootstrap);
 
         Assert.Equal(RaftKvError.InvalidOptions, Refusal(disk.Root, "orders-2").Error);
         ForcedCluster forced = ClusterRecovery.ForceNewCluster(disk.Root, "orders-2", (_, _) => taken);
@@ -130,7 +130,7 @@ public sealed class ForcedStartTests
         Assert.Throws<RaftKvException>(() => ClusterRecovery.ForceNewCluster(root, name));
 
     // Five entries, of which the member knows two to be committed.
-    private static void Fill(IStorageDirectory root, int groups, Configuration? founding = null)
+    private static void Fill(IStorageDirectory root, int groups, Configuration? bootstrap = null)
     {
         IdentityFile.Create(root, Old);
         using IStorageDirectory files = root.OpenDirectory("wal");
@@ -141,7 +141,7 @@ public sealed class ForcedStartTests
             for (int i = 1; i <= 5; i++)
                 batch.AddEntry(group, i, i < 3 ? 4 : 8, (byte)EntryKind.Command, [(byte)i]);
             HardState hardState = new(new Term(9), new NodeId(3), new LogIndex(2));
-            batch.SetState(group, new NodeState(hardState, LogPosition.Zero, founding ?? Founding).Encode());
+            batch.SetState(group, new NodeState(hardState, LogPosition.Zero, bootstrap ?? Bootstrap).Encode());
         }
         log.Append(batch);
     }
@@ -149,7 +149,7 @@ public sealed class ForcedStartTests
     // Opens the directory as a start does. All groups must be in the same cluster, old or new, and no entry may be missing.
     private static bool IsNew(IStorageDirectory root, LogPosition applied = default)
     {
-        using (DataDirectory directory = DataDirectory.Take(root, owns: false))
+        using (DataDirectory directory = DataDirectory.Acquire(root, owns: false))
             ForcedNewCluster.Finish(directory);
         bool isNew = IdentityFile.Read(root)!.ClusterId == "orders-2";
         Assert.Equal(isNew ? Old with { ClusterId = "orders-2" } : Old, IdentityFile.Read(root));

@@ -41,7 +41,7 @@ public sealed class LogMoveTests
         using IStorageDirectory root = disk.Root.OpenDirectory("data");
         NodeIdentity identity = IdentityFile.Read(root)!;
         IStorageDirectory files = isOutside ? disk.Root.OpenDirectory("log") : root.OpenDirectory("wal");
-        using LogDirectory directory = LogDirectory.Take(root, identity, files, isInner: !isOutside);
+        using LogDirectory directory = LogDirectory.Acquire(root, identity, files, isDefault: !isOutside);
         directory.Claim(identity, Small);
         using WriteAheadLog log = WriteAheadLog.Open(directory.Files, Small);
         use(log);

@@ -15,7 +15,7 @@ public sealed class ApplyQueueTests
     {
         using TestDirectory directory = new();
         ThreadNotingMachine machine = new() { CheckpointsBesideApply = besideApply };
-        RaftNodeOptions options = new() { DataDirectory = directory.Path, RequestTimeout = Until.Patience };
+        RaftNodeOptions options = new() { DataDirectory = directory.Path, RequestTimeout = Until.WaitLimit };
         await using RaftNode node = await RaftNode.StartAsync(options, machine, Token);
         for (int i = 0; i < 40; i++)
             await node.ProposeAsync(new byte[] { 1 }, Token);

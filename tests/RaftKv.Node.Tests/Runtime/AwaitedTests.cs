@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Awaited{T}"/>: pooled request objects.</summary>
+/// <summary>Source: <see cref="RequestCompletion{T}"/>: pooled request objects.</summary>
 public sealed class AwaitedTests
 {
     private const int Clients = 8;
@@ -16,7 +16,7 @@ public sealed class AwaitedTests
     [Fact]
     public async Task A_result_can_be_taken_only_once()
     {
-        Awaited<int> awaited = new(() => _released++);
+        RequestCompletion<int> awaited = new(() => _released++);
         ValueTask<int> first = awaited.Task;
         awaited.Succeed(1);
         Assert.Equal((1, 1), (await first, _released));
@@ -31,20 +31,20 @@ public sealed class AwaitedTests
     [Fact]
     public async Task A_request_that_the_driver_may_still_refer_to_is_not_reused()
     {
-        Awaited<int> failed = new(() => _released++);
+        RequestCompletion<int> failed = new(() => _released++);
         ValueTask<int> failure = failed.Task;
         failed.Fail(new RaftKvException("No.", WriteOutcome.NotApplied));
         await Assert.ThrowsAsync<RaftKvException>(async () => await failure);
 
         using CancellationTokenSource source = new();
-        Awaited<int> cancelled = new(() => _released++);
+        RequestCompletion<int> cancelled = new(() => _released++);
         ValueTask<int> cancellation = cancelled.Task;
         cancelled.CancelWith(source.Token);
         source.Cancel();
         await Assert.ThrowsAsync<TaskCanceledException>(async () => await cancellation);
         cancelled.Succeed(1);
 
-        Awaited<int> cancelledBefore = new(() => _released++);
+        RequestCompletion<int> cancelledBefore = new(() => _released++);
         cancellation = cancelledBefore.Task;
         cancelledBefore.CancelWith(source.Token);
         cancelledBefore.Succeed(1);
@@ -55,7 +55,7 @@ public sealed class AwaitedTests
     [Fact]
     public void Reading_the_result_early_blocks_until_it_is_available()
     {
-        Awaited<int> awaited = new(() => _released++);
+        RequestCompletion<int> awaited = new(() => _released++);
         ValueTask<int> task = awaited.Task;
         Thread other = new(() => awaited.Succeed(7));
         other.Start();
@@ -72,17 +72,17 @@ public sealed class AwaitedTests
         RaftNodeOptions options = new() { DataDirectory = directory.Path };
         await using RaftNode node = await RaftNode.StartAsync(options, new Echo(), TestContext.Current.CancellationToken);
         await node.WaitForLeaderAsync(TestContext.Current.CancellationToken);
-        int[] answered = await Task.WhenAll(Enumerable.Range(0, Clients).Select(client => Task.Run(() => AskAsync(node, client))));
-        Assert.All(answered, count => Assert.InRange(count, 1, RequestsEach));
+        int[] responded = await Task.WhenAll(Enumerable.Range(0, Clients).Select(client => Task.Run(() => QueryAsync(node, client))));
+        Assert.All(responded, count => Assert.InRange(count, 1, RequestsEach));
     }
 
 #pragma warning disable CA2012 // The test deliberately reads a value task before it has completed.
     private static int TakeAtOnce(ValueTask<int> task) => task.GetAwaiter().GetResult();
 #pragma warning restore CA2012
 
-    private static async Task<int> AskAsync(RaftNode node, int client)
+    private static async Task<int> QueryAsync(RaftNode node, int client)
     {
-        int answered = 0;
+        int responded = 0;
         byte[] command = new byte[sizeof(long)];
         for (int request = 0; request < RequestsEach; request++)
         {
@@ -90,20 +90,20 @@ public sealed class AwaitedTests
             using CancellationTokenSource source = new();
             try
             {
-                ValueTask<CommandResult> asked = node.ProposeAsync(command, source.Token);
+                ValueTask<CommandResult> requested = node.ProposeAsync(command, source.Token);
                 ValueTask fresh = node.ReadBarrierAsync(request % 2 == 0 ? source.Token : default);
                 if (request % 3 == 0)
                     source.Cancel();
                 await fresh;
-                Assert.Equal(command, (await asked).Payload.ToArray());
-                answered++;
+                Assert.Equal(command, (await requested).Payload.ToArray());
+                responded++;
             }
             catch (OperationCanceledException)
             {
                 // Expected. The next request must not reuse this request's object.
             }
         }
-        return answered;
+        return responded;
     }
 
     /// <summary>Returns each command as its result.</summary>

@@ -28,7 +28,7 @@ public sealed class CallbackContractTests
         }
 
         RaftNode free = await host.StartGroupAsync(default, [], new ListMachine(), Token);
-        await free.ProposeAsync(new byte[1], Token).AsTask().WaitAsync(Until.Patience, Token);
+        await free.ProposeAsync(new byte[1], Token).AsTask().WaitAsync(Until.WaitLimit, Token);
     }
 
     [Long]
@@ -56,7 +56,7 @@ public sealed class CallbackContractTests
         (RaftNode Node, ContractMachine Machine)[] other = await BeginTransferAsync(cluster, 2, isParallel, null);
         await Until.True(() => other[^1].Machine.Installed > 0, "another group has transferred its state");
         gate.Open();
-        await Task.WhenAll([stopping, .. other.Select(StopAsync)]).WaitAsync(Until.Patience, Token);
+        await Task.WhenAll([stopping, .. other.Select(StopAsync)]).WaitAsync(Until.WaitLimit, Token);
 
         Assert.Equal("", string.Join("; ", stuck.Concat(other).SelectMany(member => member.Machine.Breaches)));
     }

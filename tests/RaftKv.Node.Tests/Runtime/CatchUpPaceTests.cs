@@ -12,27 +12,27 @@ public sealed class CatchUpPaceTests
     public void Reads_are_limited_to_the_minimum_rate_while_nothing_is_written()
     {
         CatchUpThrottle pace = new(1000, _time);
-        Assert.Equal(TimeSpan.FromSeconds(1), pace.Pay(1000));
-        Assert.Equal(TimeSpan.FromSeconds(1.5), pace.Pay(500));
+        Assert.Equal(TimeSpan.FromSeconds(1), pace.Reserve(1000));
+        Assert.Equal(TimeSpan.FromSeconds(1.5), pace.Reserve(500));
         _time.Now += TimeSpan.FromSeconds(10);
-        Assert.Equal(TimeSpan.FromSeconds(0.1), pace.Pay(100));
+        Assert.Equal(TimeSpan.FromSeconds(0.1), pace.Reserve(100));
     }
 
     [Fact]
     public void The_read_rate_is_always_a_multiple_of_the_write_rate()
     {
         CatchUpThrottle pace = new(1000, _time);
-        pace.Wrote(10_000);
+        pace.RecordWrite(10_000);
         _time.Now += TimeSpan.FromSeconds(1);
-        Assert.Equal(TimeSpan.FromSeconds(1.0 / CatchUpThrottle.LiveFactor), pace.Pay(10_000));
+        Assert.Equal(TimeSpan.FromSeconds(1.0 / CatchUpThrottle.LiveFactor), pace.Reserve(10_000));
         _time.Now += TimeSpan.FromSeconds(1);
-        Assert.Equal(TimeSpan.FromSeconds(1), pace.Pay(1000));
+        Assert.Equal(TimeSpan.FromSeconds(1), pace.Reserve(1000));
     }
 
     [Fact]
     public void Reads_are_not_delayed_without_a_rate_limit()
     {
         CatchUpThrottle pace = new(0, _time);
-        Assert.Equal(TimeSpan.Zero, pace.Pay(long.MaxValue));
+        Assert.Equal(TimeSpan.Zero, pace.Reserve(long.MaxValue));
     }
 }

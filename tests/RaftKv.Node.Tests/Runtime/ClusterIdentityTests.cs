@@ -41,9 +41,9 @@ public sealed class ClusterIdentityTests
 
         await cluster.StartAsync(1);
 
-        const string Said = "members 1 and 2 belong to two different clusters with the name orders";
-        await Until.True(() => IsSaid(cluster, ConnectionRefused, "Node 1 ", Said), "member 1 says so");
-        await Until.True(() => IsSaid(cluster, PeerLost, "Node 2 ", Said), "member 2 says so");
+        const string Output = "members 1 and 2 belong to two different clusters with the name orders";
+        await Until.True(() => IsReported(cluster, ConnectionRefused, "Node 1 ", Output), "member 1 says so");
+        await Until.True(() => IsReported(cluster, PeerLost, "Node 2 ", Output), "member 2 says so");
         await cluster[2].ProposeAsync(BitConverter.GetBytes(101), Token);
         await cluster[3].ReadBarrierAsync(Token);
         Assert.Equal([100, 101], cluster.Machine(3).Commands.Select(command => BitConverter.ToInt32(command)));
@@ -74,7 +74,7 @@ public sealed class ClusterIdentityTests
             "both say so");
     }
 
-    private static bool IsSaid(TestCluster cluster, int eventId, string by, string text) => cluster.Log.Lines(eventId).Any(
+    private static bool IsReported(TestCluster cluster, int eventId, string by, string text) => cluster.Log.Lines(eventId).Any(
         line => line.StartsWith(by, StringComparison.Ordinal) && line.Contains(text, StringComparison.Ordinal));
 
     private static async Task<long> UntilIdentifiedAsync(TestCluster cluster)

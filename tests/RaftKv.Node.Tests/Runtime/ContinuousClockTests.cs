@@ -12,8 +12,8 @@ public sealed class ContinuousClockTests
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux tells it in a file.");
         ContinuousClock clock = ContinuousClock.Instance;
         double before = (double)clock.GetTimestamp() / clock.TimestampFrequency;
-        double told = double.Parse(File.ReadAllText("/proc/uptime").Split(' ')[0], CultureInfo.InvariantCulture);
+        double reported = double.Parse(File.ReadAllText("/proc/uptime").Split(' ')[0], CultureInfo.InvariantCulture);
         double after = (double)clock.GetTimestamp() / clock.TimestampFrequency;
-        Assert.InRange(told, before - 0.011, after + 0.011);
+        Assert.InRange(reported, before - 0.011, after + 0.011);
     }
 }

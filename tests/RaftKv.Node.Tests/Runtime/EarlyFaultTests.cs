@@ -43,7 +43,7 @@ public sealed class EarlyFaultTests
         {
             if (targetMethod?.Name == nameof(ITransport.Flush))
                 Flushed.TrySetResult();
-            return targetMethod?.Invoke(NoPeers.Instance, args);
+            return targetMethod?.Invoke(StandaloneTransport.Instance, args);
         }
     }
 
@@ -54,7 +54,7 @@ public sealed class EarlyFaultTests
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
         {
-            Assert.True(period == Timeout.InfiniteTimeSpan || loopHasRun.Wait(Until.Patience));
+            Assert.True(period == Timeout.InfiniteTimeSpan || loopHasRun.Wait(Until.WaitLimit));
             return Clock.CreateTimer(callback, state, dueTime, period);
         }
     }

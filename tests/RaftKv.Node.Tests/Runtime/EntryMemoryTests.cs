@@ -18,13 +18,13 @@ public sealed class EntryMemoryTests
     public void Groups_that_use_their_full_limits_stay_within_the_budget_and_each_gets_a_share(int groups)
     {
         EntryMemory memory = Of(groups);
-        GroupEntries[] own = new GroupEntries[groups];
+        GroupEntryUsage[] own = new GroupEntryUsage[groups];
         for (int i = 0; i < 3 * groups; i++)
         {
-            ref GroupEntries group = ref own[i % groups];
+            ref GroupEntryUsage group = ref own[i % groups];
             EntryLimits limits = memory.LimitsFor(in group);
             Assert.True(limits.ApplyBytes >= Math.Min(4096, Held / 8 / groups));
-            memory.Report(ref group, new GroupEntries(Math.Max(group.Held, limits.WindowBytes + 2 * limits.ApplyBytes), limits.UnwrittenBytes));
+            memory.Report(ref group, new GroupEntryUsage(Math.Max(group.Held, limits.WindowBytes + 2 * limits.ApplyBytes), limits.UnwrittenBytes));
         }
         Assert.InRange(memory.Held, 1, Held);
         Assert.InRange(memory.Unwritten, 1, Unwritten);
@@ -34,12 +34,12 @@ public sealed class EntryMemoryTests
     public void Memory_that_one_group_frees_is_available_to_another()
     {
         EntryMemory memory = Of(2);
-        GroupEntries one = default;
-        GroupEntries two = default;
+        GroupEntryUsage one = default;
+        GroupEntryUsage two = default;
         long alone = memory.LimitsFor(in two).ApplyBytes;
-        memory.Report(ref one, new GroupEntries(Held / 2, 0));
+        memory.Report(ref one, new GroupEntryUsage(Held / 2, 0));
         EntryLimits cut = memory.LimitsFor(in two);
-        Assert.True(cut.ApplyBytes < alone && memory.IsCut(in cut));
+        Assert.True(cut.ApplyBytes < alone && memory.IsReduced(in cut));
         Assert.False(memory.HasRoom);
         memory.Report(ref one, default);
         Assert.True(memory.HasRoom);
@@ -50,9 +50,9 @@ public sealed class EntryMemoryTests
     public void No_group_accepts_entries_while_the_unwritten_backlog_is_at_its_limit()
     {
         EntryMemory memory = Of(2);
-        GroupEntries one = default;
-        GroupEntries two = default;
-        memory.Report(ref one, new GroupEntries(0, Unwritten - Piece));
+        GroupEntryUsage one = default;
+        GroupEntryUsage two = default;
+        memory.Report(ref one, new GroupEntryUsage(0, Unwritten - Piece));
         Assert.True(memory.IsFull);
         Assert.Equal(0, memory.LimitsFor(in two).UnwrittenBytes);
         memory.Report(ref one, default);
@@ -63,8 +63,8 @@ public sealed class EntryMemoryTests
     public void A_sole_group_accepts_as_much_as_its_leader_may_have_in_flight()
     {
         EntryMemory memory = Of(1);
-        Assert.Equal(Unwritten - Piece, memory.UnwrittenBytesAlone);
-        Assert.Equal(memory.UnwrittenBytesAlone, memory.LimitsFor(default).UnwrittenBytes);
+        Assert.Equal(Unwritten - Piece, memory.SoleGroupUnwrittenMax);
+        Assert.Equal(memory.SoleGroupUnwrittenMax, memory.LimitsFor(default).UnwrittenBytes);
     }
 
     private static EntryMemory Of(int groups)

@@ -37,13 +37,13 @@ public sealed class FlushOrderTests : IDisposable
     public async Task The_result_of_a_command_waits_for_the_flush()
     {
         ListMachine machine = new();
-        await using RaftNode node = await RaftNode.StartAsync(new() { Storage = _disk.Root, RequestTimeout = Until.Patience }, machine, Token);
+        await using RaftNode node = await RaftNode.StartAsync(new() { Storage = _disk.Root, RequestTimeout = Until.WaitLimit }, machine, Token);
         using Gate opensFirst = _flushMayEnd;
-        await Until.Founded(node);
+        await Until.Bootstrapped(node);
         HoldFlushes();
 
         Task<CommandResult> result = node.ProposeAsync(new byte[] { 1 }, Token).AsTask();
-        await _flushBegun.Task.WaitAsync(Until.Patience, Token);
+        await _flushBegun.Task.WaitAsync(Until.WaitLimit, Token);
         await Until.True(() => node.Status.Raft.Last.Index > node.Status.Raft.Durable, "the status shows the unflushed entry");
 
         Assert.False(result.IsCompleted);
@@ -61,7 +61,7 @@ public sealed class FlushOrderTests : IDisposable
         HoldFlushes();
 
         await _receiver.ReceiveAsync([request], Token);
-        await _flushBegun.Task.WaitAsync(Until.Patience, Token);
+        await _flushBegun.Task.WaitAsync(Until.WaitLimit, Token);
 
         Assert.DoesNotContain(_transport.Sent, isPromise);
         _flushMayEnd.Open();

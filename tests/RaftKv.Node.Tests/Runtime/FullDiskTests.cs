@@ -16,12 +16,12 @@ public sealed class FullDiskTests
         RecordingLogger log = new();
         RaftNodeOptions options = new()
         {
-            Storage = disk.Root, TickInterval = TimeSpan.FromMilliseconds(10), LoggerFactory = log, RequestTimeout = Until.Patience,
+            Storage = disk.Root, TickInterval = TimeSpan.FromMilliseconds(10), LoggerFactory = log, RequestTimeout = Until.WaitLimit,
         };
         ListMachine machine = new();
         await using RaftNode node = await RaftNode.StartAsync(options, machine, Token);
         await node.ProposeAsync(new byte[] { 1 }, Token);
-        await Until.Founded(node);
+        await Until.Bootstrapped(node);
         Fill(disk);
         Task<CommandResult> caught = node.ProposeAsync(new byte[] { 2 }, Token).AsTask();
         await Until.True(() => log.Lines(45).Length == 1, "the disk is full");
@@ -81,10 +81,10 @@ public sealed class FullDiskTests
             TickInterval = TimeSpan.FromMilliseconds(10),
             LoggerFactory = log,
             StopTimeout = TimeSpan.FromSeconds(0.5),
-            RequestTimeout = Until.Patience,
+            RequestTimeout = Until.WaitLimit,
         };
         RaftNode node = await RaftNode.StartAsync(options, new ListMachine(), Token);
-        await Until.Founded(node);
+        await Until.Bootstrapped(node);
         Fill(disk);
         Task<CommandResult> caught = node.ProposeAsync(new byte[] { 2 }, Token).AsTask();
         await Until.True(() => log.Lines(45).Length == 1, "the disk is full");
@@ -106,13 +106,13 @@ public sealed class FullDiskTests
             TickInterval = TimeSpan.FromMilliseconds(10),
             LoggerFactory = log,
             StopTimeout = TimeSpan.Zero,
-            RequestTimeout = Until.Patience,
+            RequestTimeout = Until.WaitLimit,
         };
         GroupId group = new(1);
         await using NodeHost host = await NodeHost.OpenAsync(options, Token);
         RaftNode node = await host.StartGroupAsync(group, [], new ListMachine(), Token);
         await node.ProposeAsync(new byte[] { 1 }, Token);
-        await Until.Founded(node);
+        await Until.Bootstrapped(node);
         Fill(disk);
         Task<CommandResult> caught = node.ProposeAsync(new byte[] { 2 }, Token).AsTask();
         await Until.True(() => log.Lines(45).Length == 1, "the disk is full");

@@ -17,7 +17,7 @@ public sealed class InMemoryStateMachineTests : ICommandResults
     {
         RaftNodeOptions options = new()
         {
-            Storage = _disk.Root, LogSegmentBytes = 64 * 1024, ReleaseEntriesMin = 1, RequestTimeout = Until.Patience,
+            Storage = _disk.Root, LogSegmentBytes = 64 * 1024, ReleaseEntriesMin = 1, RequestTimeout = Until.WaitLimit,
         };
         Register first = new() { CheckpointBytes = 1 };
         await using (RaftNode node = await RaftNode.StartAsync(options, first, Token))

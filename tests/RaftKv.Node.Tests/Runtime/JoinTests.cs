@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Joining"/> and <see cref="MembershipRoute"/>: knowing one member is enough.</summary>
+/// <summary>Source: <see cref="Joining"/> and <see cref="MembershipRouter"/>: knowing one member is enough.</summary>
 public sealed class JoinTests
 {
     private const int JoinDone = 30;
@@ -96,7 +96,7 @@ public sealed class JoinTests
 
         await cluster.StartJoiningAsync(4, through: 1);
 
-        await Until.True(() => IsToldWhyNot(cluster, "Member 4 already exists at nowhere.invalid:7004"), "it is told why not");
+        await Until.True(() => ReceivesReason(cluster, "Member 4 already exists at nowhere.invalid:7004"), "it is told why not");
         await leader.Members.RemoveAsync(new NodeId(4), Token);
         await Until.True(() => IsVoter(cluster, 4, at: 4), "it votes");
     }
@@ -114,7 +114,7 @@ public sealed class JoinTests
 
         await cluster.StartJoiningAsync(4, through: 1);
 
-        await Until.True(() => IsToldWhyNot(cluster, "its certificate names raftkv://orders/5, not raftkv://orders/4"), "it is told why not");
+        await Until.True(() => ReceivesReason(cluster, "its certificate names raftkv://orders/5, not raftkv://orders/4"), "it is told why not");
         Assert.Single(cluster[1].Members.List());
     }
 
@@ -135,7 +135,7 @@ public sealed class JoinTests
         Assert.Equal((RaftKvError.MembershipRefused, WriteOutcome.NotApplied), (refused.Error, refused.Outcome));
         await others[1].Members.RemoveAsync(new NodeId(4), Token);
 
-        Assert.Equal(RaftKvError.Removed, (await cluster[4].Stopped.WaitAsync(Until.Patience, Token))?.Error);
+        Assert.Equal(RaftKvError.Removed, (await cluster[4].Stopped.WaitAsync(Until.WaitLimit, Token))?.Error);
     }
 
     [Fact]
@@ -158,7 +158,7 @@ public sealed class JoinTests
     }
 
     // Other reasons may be logged first, such as a missing leader.
-    private static bool IsToldWhyNot(TestCluster cluster, string reason) =>
+    private static bool ReceivesReason(TestCluster cluster, string reason) =>
         cluster.Log.Lines(JoinRefused).Any(line => line.Contains(reason, StringComparison.Ordinal));
 
     private static bool IsVoter(TestCluster cluster, long id, long at) => cluster.Find(at) is { } node

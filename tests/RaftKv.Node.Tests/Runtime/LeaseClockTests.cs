@@ -49,12 +49,12 @@ public sealed class LeaseClockTests
             member.Input(TickInput.Instance);
         }
         Assert.True(hasPaused);
-        int asked = 0;
-        member.Sending = message => asked += message is Heartbeat ? 1 : 0;
+        int requested = 0;
+        member.Sending = message => requested += message is Heartbeat ? 1 : 0;
         using NodeMetrics metrics = new(new RaftNodeOptions());
         ReadTask read = ReadTask.Begin(new RequestLimit(1, new MemoryShare(1 << 20)), metrics);
         member.Input(read);
-        Assert.Equal((isHeld, isHeld), (read.Task.IsCompletedSuccessfully, asked == 0));
+        Assert.Equal((isHeld, isHeld), (read.Task.IsCompletedSuccessfully, requested == 0));
     }
 
     [Fact]

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Tests.Runtime;
 /// <summary>Source: <see cref="RaftNode"/> with nothing but a directory.</summary>
 public sealed class LoneNodeTests : IDisposable
 {
-    private static readonly TimeSpan RequestTime = Until.Patience;
+    private static readonly TimeSpan RequestTime = Until.WaitLimit;
 
     private readonly TestDirectory _directory = new();
 
@@ -69,15 +69,15 @@ public sealed class LoneNodeTests : IDisposable
         byte[][] commands = [];
         foreach (Task<List<(int Number, long Count)>> client in clients)
         {
-            List<(int Number, long Count)> answers = await client;
+            List<(int Number, long Count)> responses = await client;
             commands = machine.Commands;
-            Assert.All(answers, answer => Assert.Equal(answer.Number, BitConverter.ToInt32(commands[answer.Count - 1])));
+            Assert.All(responses, response => Assert.Equal(response.Number, BitConverter.ToInt32(commands[response.Count - 1])));
         }
         Assert.Equal(commands.Length, commands.Select(command => BitConverter.ToInt32(command)).Distinct().Count());
 
         async Task<List<(int Number, long Count)>> ProposeAsync(int client)
         {
-            List<(int Number, long Count)> answers = [];
+            List<(int Number, long Count)> responses = [];
             for (int i = 0; i < 500; i++)
             {
                 int number = client * 1000 + i;
@@ -87,14 +87,14 @@ public sealed class LoneNodeTests : IDisposable
                     _ = impatience.CancelAsync();
                 try
                 {
-                    answers.Add((number, BitConverter.ToInt64((await write).Payload.Span)));
+                    responses.Add((number, BitConverter.ToInt64((await write).Payload.Span)));
                 }
                 catch (OperationCanceledException)
                 {
                     // Only the wait was cancelled. The write is still applied.
                 }
             }
-            return answers;
+            return responses;
         }
     }
 
@@ -199,7 +199,7 @@ public sealed class LoneNodeTests : IDisposable
         RaftKvException thrown = await Assert.ThrowsAsync<RaftKvException>(() => node.ProposeAsync(new byte[] { 13 }, Token).AsTask());
         Assert.Equal((RaftKvError.Faulted, WriteOutcome.Unknown), (thrown.Error, thrown.Outcome));
         Assert.Matches(@"^The state machine failed to apply entry 1/\d+: The ledger does not balance\.$", thrown.Message);
-        RaftKvException? reason = await node.Stopped.WaitAsync(Until.Patience, Token);
+        RaftKvException? reason = await node.Stopped.WaitAsync(Until.WaitLimit, Token);
         Assert.Equal(thrown.Message, reason!.Message);
         RaftKvException later = await Assert.ThrowsAsync<RaftKvException>(() => node.ProposeAsync(new byte[] { 1 }, Token).AsTask());
         Assert.Equal(WriteOutcome.NotApplied, later.Outcome);

@@ -20,67 +20,67 @@ public sealed class MemberRegisterTests
     [InlineData("", true)]                  // a member that lost its disk
     public void A_member_is_accepted_or_rejected_by_the_groups_that_both_sides_have(string stated, bool belongs)
     {
-        MemberRegister register = new(new NodeId(1), "orders", run: 1);
+        MemberRegister register = new(new NodeId(1), "orders", processId: 1);
         Hold(register, 0, "voters=(1 2) incarnations=(1:11 2:22) format=3.1 identity=7");
         Hold(register, 1, "voters=(1 2) incarnations=(1:11 2:22) format=3.1 identity=9");
-        string? refusal = register.Judge(Peer, Statement(stated));
+        string? refusal = register.FindClusterMismatch(Peer, Statement(stated));
         Assert.Equal(belongs, refusal is null);
     }
 
     [Fact]
     public void A_build_that_sends_no_statement_is_accepted()
     {
-        MemberRegister register = new(new NodeId(1), "orders", run: 1);
+        MemberRegister register = new(new NodeId(1), "orders", processId: 1);
         Hold(register, 0, "voters=(1 2) incarnations=(1:11 2:22) format=3.1 identity=7");
-        Assert.Null(register.Judge(Peer, statement: null));
+        Assert.Null(register.FindClusterMismatch(Peer, identityInfo: null));
     }
 
     [Fact]
     public void Every_node_is_accepted_before_the_cluster_has_an_identity()
     {
-        MemberRegister register = new(new NodeId(1), "orders", run: 1);
+        MemberRegister register = new(new NodeId(1), "orders", processId: 1);
         Hold(register, 0, "voters=(1 2) format=2.1");
-        Assert.Null(register.Judge(new NodeId(3), Statement("")));
-        Assert.Null(register.Judge(Peer, Statement("0:8:22")));
+        Assert.Null(register.FindClusterMismatch(new NodeId(3), Statement("")));
+        Assert.Null(register.FindClusterMismatch(Peer, Statement("0:8:22")));
     }
 
     [Fact]
     public void An_empty_non_member_may_connect_only_to_request_to_join()
     {
-        MemberRegister register = new(new NodeId(1), "orders", run: 1);
+        MemberRegister register = new(new NodeId(1), "orders", processId: 1);
         Hold(register, 0, "voters=(1 2) incarnations=(1:11 2:22) format=3.1 identity=7");
-        Assert.Contains("add it with ClusterMembers.AddAsync", register.Judge(new NodeId(3), Statement("")), StringComparison.Ordinal);
-        Assert.Null(register.Judge(new NodeId(3), Statement(""), mayBeNew: true));
+        Assert.Contains("add it with ClusterMembers.AddAsync", register.FindClusterMismatch(new NodeId(3), Statement("")), StringComparison.Ordinal);
+        Assert.Null(register.FindClusterMismatch(new NodeId(3), Statement(""), mayBeNew: true));
     }
 
     [Fact]
     public void A_statement_lists_shared_groups_before_the_others()
     {
-        MemberRegister register = new(new NodeId(1), "orders", run: 5);
+        MemberRegister register = new(new NodeId(1), "orders", processId: 5);
         for (int group = 0; group < 100; group++)
             Hold(register, group, group < 90 ? "voters=(1 3)" : "voters=(1 2)");
-        MemberStatement statement = register.StatementTo(Peer);
-        Assert.Equal(MemberStatement.GroupsMax, statement.Groups.Count);
+        MemberIdentityInfo statement = register.IdentityInfoFor(Peer);
+        Assert.Equal(MemberIdentityInfo.GroupsMax, statement.Groups.Count);
         Assert.Equal(Enumerable.Range(90, 10), statement.Groups.Take(10).Select(group => (int)group.Group.Value));
-        byte[] bytes = new byte[MemberStatement.BytesOf(statement)];
-        MemberStatement.Write(bytes, statement);
-        Assert.True(MemberStatement.TryRead([.. bytes, 1, 2, 3], out MemberStatement? read));
-        Assert.Equal(5, read!.Run);
+        byte[] bytes = new byte[MemberIdentityInfo.BytesOf(statement)];
+        MemberIdentityInfo.Write(bytes, statement);
+        Assert.True(MemberIdentityInfo.TryRead([.. bytes, 1, 2, 3], out MemberIdentityInfo? read));
+        Assert.Equal(5, read!.RunId);
         Assert.Equal(statement.Groups, read.Groups);
-        Assert.False(MemberStatement.TryRead(bytes.AsSpan(0, bytes.Length - 1), out _));
+        Assert.False(MemberIdentityInfo.TryRead(bytes.AsSpan(0, bytes.Length - 1), out _));
     }
 
     private static void Hold(MemberRegister register, long group, string configuration)
     {
         Configuration members = Configuration.Parse(configuration);
-        register.Follow(new GroupId(group), members);
-        register.Commit(new GroupId(group), members, disk: 11);
+        register.OnConfigurationChanged(new GroupId(group), members);
+        register.Commit(new GroupId(group), members, incarnation: 11);
     }
 
     // Group, identity and disk of each.
-    private static MemberStatement Statement(string groups) => new(2,
+    private static MemberIdentityInfo Statement(string groups) => new(2,
     [
         .. groups.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(group => Array.ConvertAll(group.Split(':'), long.Parse))
-            .Select(numbers => new GroupStatement(new GroupId(numbers[0]), numbers[1], numbers[2])),
+            .Select(numbers => new GroupIdentityInfo(new GroupId(numbers[0]), numbers[1], numbers[2])),
     ]);
 }

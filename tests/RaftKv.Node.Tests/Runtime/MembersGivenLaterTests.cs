@@ -25,8 +25,8 @@ public sealed class MembersGivenLaterTests
         {
             RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(() => cluster.StartAsync(id));
             Assert.Equal(RaftKvError.WrongDirectory, refused.Error);
-            string said = $"holds a cluster bootstrapped with member {id}, but Members also lists members";
-            Assert.Contains(said, refused.Message, StringComparison.Ordinal);
+            string output = $"holds a cluster bootstrapped with member {id}, but Members also lists members";
+            Assert.Contains(output, refused.Message, StringComparison.Ordinal);
         }
     }
 

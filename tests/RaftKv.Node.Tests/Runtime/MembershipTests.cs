@@ -40,7 +40,7 @@ public sealed class MembershipTests
         await cluster.StartAllAsync();
         RaftNode leader = await cluster.UntilLeaderAsync();
         foreach (RaftNode node in cluster.Nodes)
-            await Until.Founded(node);
+            await Until.Bootstrapped(node);
         NodeId gone = cluster.Nodes.First(node => node != leader).NodeId;
         await cluster.StopAsync(gone.Value);
         await (await cluster.UntilLeaderAsync()).Members.RemoveAsync(gone, Token);
@@ -56,14 +56,14 @@ public sealed class MembershipTests
         await using TestCluster cluster = new(5);
         await cluster.StartAllAsync();
         foreach (RaftNode node in cluster.Nodes)
-            await Until.Founded(node);
+            await Until.Bootstrapped(node);
         for (int left = 5; left > 2; left--)
         {
             RaftNode leader = await cluster.UntilLeaderAsync();
-            RaftNode asked = cluster.Nodes.Last(node => node != leader);
-            await asked.Members.RemoveAsync(leader.NodeId, Token);
+            RaftNode requested = cluster.Nodes.Last(node => node != leader);
+            await requested.Members.RemoveAsync(leader.NodeId, Token);
             Assert.Equal(RaftKvError.Removed, (await leader.Stopped.WaitAsync(Token))?.Error);
-            await Until.True(() => asked.Members.List().Count == left - 1, "the member that was asked knows of it");
+            await Until.True(() => requested.Members.List().Count == left - 1, "the member that was asked knows of it");
             await cluster.StopAsync(leader.NodeId.Value);
         }
     }

@@ -36,14 +36,14 @@ public sealed class MemoryTests
         {
             // Each round's requests eventually time out, and their entries remain.
             List<Task<bool>> flood = [.. Enumerable.Range(0, 20 * Groups).Select(n => TryProposeAsync(nodes[n % Groups / 2 * 2], PayloadBytes))];
-            watch.Look();
+            watch.Inspect();
             for (int group = 1; group < Groups; group += 20)
             {
                 // The write may be rejected while the disk is overloaded, so retry.
                 await Until.True(() => TryLookingAsync(nodes[group], 100, watch), "a group with a healthy machine goes on");
             }
             refused += (await Task.WhenAll(flood)).Count(applied => !applied);
-            watch.Look();
+            watch.Inspect();
         }
         Assert.Equal(rounds * 20 * Groups, refused);
         Assert.All(Enumerable.Range(0, 10), n => Assert.True(machines[1 + 20 * n].Count >= 10));
@@ -56,7 +56,7 @@ public sealed class MemoryTests
         Assert.All(nodes, node => Assert.False(node.Stopped.IsCompleted));
         Assert.True(machines.Sum(machine => (long)machine.Count) * PayloadBytes > BudgetBytes);
         await Until.True(
-            () => watch.Look() is var used && used["requests"] == 0 && used["unwritten"] == 0 && used["reads"] == 0,
+            () => watch.Inspect() is var used && used["requests"] == 0 && used["unwritten"] == 0 && used["reads"] == 0,
             "everything is given back");
     }
 
@@ -85,7 +85,7 @@ public sealed class MemoryTests
             {
                 RaftNode node = cluster.Node(1, group);
                 await Until.True(() => TryLookingAsync(node, 100 * 1024, healthy), "a group goes on without the member that hangs");
-                stuck.Look();
+                stuck.Inspect();
             }
         }
         Assert.InRange(stuck.Most["unwritten"], 1024 * 1024, cluster.MemoryBytesMax / 8);
@@ -93,7 +93,7 @@ public sealed class MemoryTests
         for (long group = 1; group <= Groups; group++)
         {
             await cluster.Node(3, group).ReadBarrierAsync(Token);
-            stuck.Look();
+            stuck.Inspect();
             Assert.True(cluster.Machine(3, group).Count >= 10);
         }
     }
@@ -112,7 +112,7 @@ public sealed class MemoryTests
     private static async Task<bool> TryLookingAsync(RaftNode node, int bytes, MemoryWatch watch)
     {
         bool applied = await TryProposeAsync(node, bytes);
-        watch.Look();
+        watch.Inspect();
         return applied;
     }
 

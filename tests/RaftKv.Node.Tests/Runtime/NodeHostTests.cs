@@ -169,8 +169,8 @@ public sealed class NodeHostTests
         await cluster.StartGroupAsync(1);
         await cluster.StartGroupAsync(2);
         (RaftNode one, RaftNode two) = (cluster.Node(1, 1), cluster.Node(1, 2));
-        await Until.Founded(one);
-        await Until.Founded(two);
+        await Until.Bootstrapped(one);
+        await Until.Bootstrapped(two);
         disk.Faults = operation => operation.Kind == DiskOperationKind.Flush ? DiskFault.Fail : DiskFault.None;
         RaftKvException thrown = await Assert.ThrowsAsync<RaftKvException>(() => one.ProposeAsync(new byte[1], Token).AsTask());
         Assert.Equal((RaftKvError.Storage, WriteOutcome.Unknown), (thrown.Error, thrown.Outcome));

@@ -23,6 +23,6 @@ public sealed class PeerReadsTests
         _time.Advance(TimeSpan.FromSeconds(2));
         await keptBack;
         Assert.True(reads.TryBegin(new LogIndex(5)));
-        Assert.Equal(TimeSpan.FromSeconds(1), pace.Pay(1000));
+        Assert.Equal(TimeSpan.FromSeconds(1), pace.Reserve(1000));
     }
 }

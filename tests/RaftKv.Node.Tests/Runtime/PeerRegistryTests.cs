@@ -16,7 +16,7 @@ public sealed class PeerRegistryTests
     private readonly PeerRecorder _transport = new();
     private readonly PeerRegistry _book = new(One, new Dictionary<NodeId, EndPoint> { [One] = At(1), [Two] = At(2) });
 
-    public PeerRegistryTests() => _book.Serve(_transport);
+    public PeerRegistryTests() => _book.Attach(_transport);
 
     [Fact]
     public void Without_a_group_the_configured_members_are_the_peers()
@@ -69,8 +69,8 @@ public sealed class PeerRegistryTests
         _book.Update(new GroupId(1), Members((One, 1), (Two, 2)));
         _book.Update(new GroupId(2), Members((One, 1), (Two, 2)));
         Assert.Equal(At(3), _transport.Peers[Three]);
-        for (int stranger = 100; stranger < 116; stranger++)
-            _book.Knocked(new NodeId(stranger), At(stranger));
+        for (int outsider = 100; outsider < 116; outsider++)
+            _book.OnNonPeerConnected(new NodeId(outsider), At(outsider));
         Assert.False(_transport.Peers.ContainsKey(Three));
         Assert.Equal(At(115), _transport.Peers[new NodeId(115)]);
         Assert.Equal(At(2), _transport.Peers[Two]);
@@ -80,7 +80,7 @@ public sealed class PeerRegistryTests
     public void A_guest_that_becomes_a_member_gets_the_address_in_the_configuration()
     {
         _book.Update(new GroupId(1), Members((One, 1), (Two, 2)));
-        _book.Knocked(Three, At(30));
+        _book.OnNonPeerConnected(Three, At(30));
         Assert.Equal(At(30), _transport.Peers[Three]);
         _book.Update(new GroupId(1), Members((One, 1), (Two, 2), (Three, 3)));
         Assert.Equal(At(3), _transport.Peers[Three]);

@@ -189,9 +189,9 @@ public sealed class RealClusterTests
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
         await cluster[1].ProposeAsync(new byte[1], Token);
-        using Socket stranger = await Loopback.ConnectAsync(cluster[1].ListenEndPoint!);
-        await stranger.SendAsync(Encoding.ASCII.GetBytes("GET / HTTP/1.1\r\n\r\n"), Token);
-        await Loopback.ReadToEndAsync(stranger);
+        using Socket outsider = await Loopback.ConnectAsync(cluster[1].ListenEndPoint!);
+        await outsider.SendAsync(Encoding.ASCII.GetBytes("GET / HTTP/1.1\r\n\r\n"), Token);
+        await Loopback.ReadToEndAsync(outsider);
         await cluster[1].ProposeAsync(new byte[1], Token);
         Assert.All(cluster.Nodes, node => Assert.Null(node.Status.StopReason));
     }

@@ -23,8 +23,8 @@ public sealed class SameNodeIdTests
 
         RaftNode second = await cluster.StartOtherwiseAsync(9, 2, cluster.AddressOf(9), 1, 2, 3);
 
-        await Until.True(() => IsSaid(cluster, "the other one connects to member"), "the member is told");
-        await Until.True(() => IsSaid(cluster, "member 1 at") || IsSaid(cluster, "member 3 at"), "the other process is told");
+        await Until.True(() => IsReported(cluster, "the other one connects to member"), "the member is told");
+        await Until.True(() => IsReported(cluster, "member 1 at") || IsReported(cluster, "member 3 at"), "the other process is told");
         Assert.Contains("two processes claim to be member 2", second.Conflict, StringComparison.Ordinal);
         for (int i = 2; i <= 50; i++)
             await cluster[2].ProposeAsync(BitConverter.GetBytes(i), Token);
@@ -44,7 +44,7 @@ public sealed class SameNodeIdTests
         await cluster.StartOtherwiseAsync(3, 2, cluster.AddressOf(3), 1, 2, 3);
         await cluster[1].ProposeAsync(BitConverter.GetBytes(1), Token);
         await cluster[2].ReadBarrierAsync(Token);
-        await Until.True(() => IsSaid(cluster, "member 1 at"), "the second process is told");
+        await Until.True(() => IsReported(cluster, "member 1 at"), "the second process is told");
     }
 
     [Fact]
@@ -53,14 +53,14 @@ public sealed class SameNodeIdTests
         RecordingLogger log = new();
         ClusterConflicts conflicts = new(new NodeId(2), "orders", log, new ManualTime(), static () => null);
         string? status = null;
-        log.Logged = () => status = conflicts.Present;
+        log.Logged = () => status = conflicts.Current;
 
         conflicts.ReportDuplicate("the other one connects to member 1", isProbed: false);
 
         Assert.Equal($"Node 2: {status}", Assert.Single(log.Lines(SameNodeId)));
     }
 
-    private static bool IsSaid(TestCluster cluster, string text) => cluster.Log.Lines(SameNodeId).Any(
+    private static bool IsReported(TestCluster cluster, string text) => cluster.Log.Lines(SameNodeId).Any(
         line => line.StartsWith("Node 2: two processes claim to be member 2", StringComparison.Ordinal)
             && line.Contains(text, StringComparison.Ordinal));
 }

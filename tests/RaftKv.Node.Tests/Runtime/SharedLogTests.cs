@@ -116,7 +116,7 @@ public sealed class SharedLogTests : IDisposable
             LogSegmentBytes = SegmentBytes,
             ReleaseEntriesMin = 8,
             TickInterval = TimeSpan.FromMilliseconds(10),
-            RequestTimeout = Until.Patience,
+            RequestTimeout = Until.WaitLimit,
         },
         Token);
 

@@ -2,14 +2,14 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Signal"/>: no wakeup is lost, and none is spurious.</summary>
+/// <summary>Source: <see cref="AutoResetSignal"/>: no wakeup is lost, and none is spurious.</summary>
 public sealed class SignalTests
 {
     [Fact]
     public async Task Two_threads_that_wake_each_other_take_turns()
     {
         const int Turns = 2000;
-        (Signal ping, Signal pong) = (new(), new());
+        (AutoResetSignal ping, AutoResetSignal pong) = (new(), new());
         int turn = 0;
         ping.Set();
         ping.Set();
@@ -17,7 +17,7 @@ public sealed class SignalTests
             .WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
         Assert.Equal([0, 0], outOfTurn);
 
-        Task<int> Play(Signal own, Signal other, int first) => OwnThread.RunAsync("player", () =>
+        Task<int> Play(AutoResetSignal own, AutoResetSignal other, int first) => DedicatedThread.RunAsync("player", () =>
         {
             int wrong = 0;
             for (int mine = first; mine < Turns; mine += 2)

@@ -17,7 +17,7 @@ public sealed class SlowDiskTests
         RaftNodeOptions options = new() { Storage = disk.Root, LoggerFactory = log, TimeProvider = clock, RequestTimeout = TimeSpan.FromHours(1) };
         await using RaftNode node = await RaftNode.StartAsync(options, new ListMachine(), Token);
         await node.ProposeAsync(new byte[] { 1 }, Token);
-        await Until.Founded(node);
+        await Until.Bootstrapped(node);
         Assert.Empty(log.Lines(55));
 
         disk.Faults = operation =>

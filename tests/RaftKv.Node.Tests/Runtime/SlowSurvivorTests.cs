@@ -23,10 +23,10 @@ public sealed class SlowSurvivorTests
         paused.Listen();
         await cluster.StartAsync(2);
         await cluster.StartAsync(3);
-        await UntilBothSayAsync(cluster, "one may exist at member 1");
+        await UntilBothReportAsync(cluster, "one may exist at member 1");
 
         await using RaftNode survivor = await RaftNode.StartAsync(cluster.Options(1, paused), store => new ListMachine(store, 100));
-        await UntilBothSayAsync(cluster, "stop member 1, recover");
+        await UntilBothReportAsync(cluster, "stop member 1, recover");
     }
 
     [Fact]
@@ -42,7 +42,7 @@ public sealed class SlowSurvivorTests
         Assert.NotNull(await cluster.UntilLeaderAsync());
     }
 
-    private static async Task UntilBothSayAsync(TestCluster cluster, string text)
+    private static async Task UntilBothReportAsync(TestCluster cluster, string text)
     {
         await Until.True(
             () => cluster.Nodes.All(node => node.Leader is not null || node.Status.NotReadyReason?.Contains(text, StringComparison.Ordinal) == true),

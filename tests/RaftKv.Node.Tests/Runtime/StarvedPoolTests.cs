@@ -15,7 +15,7 @@ public sealed class StarvedPoolTests
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(2);
 
     // Far shorter than the starvation and the stop timeout, so a call that waits for either still fails its test.
-    private static readonly TimeSpan WaitMax = Until.Patience / 3;
+    private static readonly TimeSpan WaitMax = Until.WaitLimit / 3;
 
     [Theory]
     [InlineData(false)]
@@ -52,7 +52,7 @@ public sealed class StarvedPoolTests
     [Fact]
     public async Task A_leader_is_replaced_and_restarts_while_the_thread_pool_is_starved()
     {
-        await using TestCluster cluster = new(3) { TickInterval = TimeSpan.FromMilliseconds(20), StopTimeout = Until.Patience };
+        await using TestCluster cluster = new(3) { TickInterval = TimeSpan.FromMilliseconds(20), StopTimeout = Until.WaitLimit };
         await cluster.StartAllAsync();
         RaftNode leader = await cluster.UntilLeaderAsync();
         long id = leader.NodeId.Value;

@@ -10,7 +10,7 @@ public sealed class TelemetryTests : IDisposable
 {
     private const string Name = "RaftKv.Node";
 
-    private static readonly TimeSpan RequestTime = Until.Patience;
+    private static readonly TimeSpan RequestTime = Until.WaitLimit;
 
     private readonly TestDirectory _directory = new();
     private readonly string _cluster = Guid.NewGuid().ToString("N");

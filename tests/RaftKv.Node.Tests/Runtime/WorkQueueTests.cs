@@ -43,7 +43,7 @@ public sealed class WorkQueueTests
         Thread caller = Thread.CurrentThread;
         for (int item = 0; item < count; item++)
             queue.Enqueue(item);
-        queue.RunHere();
+        queue.RunInline();
         await queue.StopAsync();
         Assert.Equal(Enumerable.Repeat(count == 1, count), workers.Select(worker => worker == caller));
         await _pool.StopAsync();
@@ -65,11 +65,11 @@ public sealed class WorkQueueTests
         await Support.Until.True(
             () =>
             {
-                _pool.Relieve();
+                _pool.AddThreadIfBlocked();
                 return done.Task.IsCompleted;
             },
             "the other work is done");
-        await Support.Until.True(() => stuck.All(queue => queue.Waiting == 0), "each that is stuck has a thread");
+        await Support.Until.True(() => stuck.All(queue => queue.QueueLength == 0), "each that is stuck has a thread");
         gate.Set();
         await Task.WhenAll(stuck.Select(queue => queue.StopAsync()));
         await _pool.StopAsync();
@@ -85,8 +85,8 @@ public sealed class WorkQueueTests
         Assert.False(queue.Enqueue(2));
         queue.Add(3);
         queue.Add(4);
-        Assert.Equal(4, queue.Waiting);
-        queue.Begin();
+        Assert.Equal(4, queue.QueueLength);
+        queue.Schedule();
         await queue.StopAsync();
         Assert.Equal([1, 2, 3, 4], done);
         Assert.False(queue.Enqueue(5));
@@ -104,7 +104,7 @@ public sealed class WorkQueueTests
             foreach (WorkQueue<int> queue in queues)
                 queue.Add(round);
             for (int i = 0; i < queues.Length; i++)
-                Assert.True(await done.WaitAsync(Support.Until.Patience, TestContext.Current.CancellationToken));
+                Assert.True(await done.WaitAsync(Support.Until.WaitLimit, TestContext.Current.CancellationToken));
         }
         await Task.WhenAll(queues.Select(queue => queue.StopAsync()));
         await _pool.StopAsync();

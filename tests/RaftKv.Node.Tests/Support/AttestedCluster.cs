@@ -10,7 +10,7 @@ internal sealed class AttestedCluster : IDisposable
     public static readonly LogFormatRange Formats = new(LogFormat.First, new LogFormat(2, 1));
 
     private readonly HashSet<long> _acknowledged = [];
-    private readonly Dictionary<(string Member, string What), int> _told = [];
+    private readonly Dictionary<(string Member, string What), int> _reported = [];
     private readonly List<SimulatedNode> _exceptions = [];
     private readonly List<(long Number, SimulatedProposal Proposal, SimulatedNode At, NodeDriver? Run)> _underWay = [];
     private long _next = 1;
@@ -43,7 +43,7 @@ internal sealed class AttestedCluster : IDisposable
     public static AttestedList Machine(SimulatedNode node) => (AttestedList)node.Machine!;
 
     /// <summary>How often a member has traced a line that begins with the given two words.</summary>
-    public int Told(SimulatedNode node, string what) => _told.GetValueOrDefault(($"n{node.Id}", what));
+    public int Told(SimulatedNode node, string what) => _reported.GetValueOrDefault(($"n{node.Id}", what));
 
     public SimulatedNode Follower(int which = 0) => Cluster.Nodes.Where(node => node.IsUp && node != Cluster.Leader).ElementAt(which);
 
@@ -97,7 +97,7 @@ internal sealed class AttestedCluster : IDisposable
     {
         string[] words = line.Split(' ', 5, StringSplitOptions.RemoveEmptyEntries);
         (string Member, string What) note = (words[1], $"{words[2]} {words[3]}");
-        _told[note] = _told.GetValueOrDefault(note) + 1;
+        _reported[note] = _reported.GetValueOrDefault(note) + 1;
     }
 
     private bool IsLed => Cluster.Leader is { IsWorking: true, Driver.IsRebuilding: false };

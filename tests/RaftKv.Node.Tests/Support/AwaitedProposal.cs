@@ -19,7 +19,7 @@ internal sealed class AwaitedProposal(byte[] payload, EnvelopePool? pool) : Prop
 
     public bool HasEnded => Result is not null || Failure is not null;
 
-    internal override bool EndsCommitted => IsUnasked;
+    internal override bool CompletesOnCommit => IsUnasked;
 
     protected internal override void Succeed(CommandResult result)
     {

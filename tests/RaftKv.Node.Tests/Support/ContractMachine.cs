@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Support;
@@ -66,7 +67,7 @@ internal sealed class ContractMachine(bool isParallel) : ISnapshotMachine
             _breaches.Enqueue($"{name} ran during {_running.GetValueOrDefault(lane)}");
         if (_isClosed || (lane is IDisposable && !_open.ContainsKey(lane)))
             _breaches.Enqueue($"{name} ran after the end");
-        if (new System.Diagnostics.StackTrace().GetFrames().Any(frame => frame.GetMethod()?.DeclaringType?.Name is "NodeLoop" or "ThreadTime"))
+        if (new StackTrace().GetFrames().Any(frame => frame.GetMethod()?.DeclaringType?.Name is "NodeLoop" or "ThreadTimeProvider"))
             _breaches.Enqueue($"{name} ran in the Raft loop or on the timers' thread");
         else
             Inside?.Invoke(name);

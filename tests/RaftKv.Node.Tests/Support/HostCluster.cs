@@ -87,7 +87,7 @@ internal sealed class HostCluster : IAsyncDisposable
         ListenSocket = socket,
         Members = _members,
         TickInterval = TimeSpan.FromMilliseconds(10),
-        RequestTimeout = Until.Patience,
+        RequestTimeout = Until.WaitLimit,
         PendingProposalsMax = 500,
         QuiesceTicks = QuiesceTicks,
         MemoryBytesMax = MemoryBytesMax,

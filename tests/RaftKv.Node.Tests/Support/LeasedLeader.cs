@@ -16,9 +16,9 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
 
     private readonly CommandApplier _applier;
     private readonly NodeMetrics _metrics = new(new RaftNodeOptions());
-    private readonly Queue<NodeInput> _answers = new();
+    private readonly Queue<NodeInput> _responses = new();
     private readonly GroupRunner _runner;
-    private bool _hasAnswered;
+    private bool _hasResponded;
 
     public LeasedLeader(ManualTime time, TimeSpan tick)
     {
@@ -40,10 +40,10 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
 
     public void Input(NodeInput input)
     {
-        _answers.Enqueue(input);
-        while (_answers.Count > 0)
+        _responses.Enqueue(input);
+        while (_responses.Count > 0)
         {
-            while (_answers.TryDequeue(out NodeInput? next))
+            while (_responses.TryDequeue(out NodeInput? next))
                 _runner.Handle(next);
             _runner.Pump();
         }
@@ -53,20 +53,20 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
     {
         foreach (Message message in ready.SendAfterPersist.Span)
             Send(message);
-        _answers.Enqueue(new PersistedInput(ready.Number));
+        _responses.Enqueue(new PersistedInput(ready.Number));
         // A tick that arrives while the loop is busy is handled in the same round, before the pump.
         if (ready.SendAfterPersist.ToArray().Any(static message => message is VoteRequest))
-            _answers.Enqueue(TickInput.Instance);
+            _responses.Enqueue(TickInput.Instance);
     }
 
-    public override void Apply(ReadOnlyMemory<Entry> entries) => _answers.Enqueue(_applier.Apply([entries]));
+    public override void Apply(ReadOnlyMemory<Entry> entries) => _responses.Enqueue(_applier.Apply([entries]));
 
     // The other member grants everything immediately, but responds to only one heartbeat.
     public override void Send(Message message)
     {
         Sending(message);
         MessageHeader back = new(default, Other, Self, message.Term);
-        Message? answer = message switch
+        Message? response = message switch
         {
             PreVoteRequest => new PreVoteResponse { Header = back, Granted = true },
             VoteRequest => new VoteResponse { Header = back, Granted = true },
@@ -74,12 +74,12 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
             {
                 Header = back, Match = new LogIndex(append.Previous.Index.Value + append.Entries.Length),
             },
-            Heartbeat heartbeat when !_hasAnswered => new HeartbeatResponse { Header = back, Round = heartbeat.Round },
+            Heartbeat heartbeat when !_hasResponded => new HeartbeatResponse { Header = back, Round = heartbeat.Round },
             _ => null,
         };
-        _hasAnswered |= message is Heartbeat;
-        if (answer is not null)
-            _answers.Enqueue(new MessagesInput([answer]));
+        _hasResponded |= message is Heartbeat;
+        if (response is not null)
+            _responses.Enqueue(new MessagesInput([response]));
     }
 
     public void Dispose() => _metrics.Dispose();

@@ -25,21 +25,21 @@ internal static class Loopback
     /// <summary>Reads until the peer closes, and returns all bytes received.</summary>
     public static async Task<byte[]> ReadToEndAsync(Socket socket)
     {
-        using MemoryStream said = new();
+        using MemoryStream output = new();
         byte[] buffer = new byte[4096];
         try
         {
             while (true)
             {
-                int count = await socket.ReceiveAsync(buffer, SocketFlags.None).WaitAsync(Until.Patience);
+                int count = await socket.ReceiveAsync(buffer, SocketFlags.None).WaitAsync(Until.WaitLimit);
                 if (count == 0)
-                    return said.ToArray();
-                said.Write(buffer, 0, count);
+                    return output.ToArray();
+                output.Write(buffer, 0, count);
             }
         }
         catch (SocketException)
         {
-            return said.ToArray();
+            return output.ToArray();
         }
     }
 }

@@ -33,7 +33,7 @@ internal sealed class MemoryWatch : IDisposable
 
     /// <summary>Samples the usage, and fails if a part exceeds its limit.</summary>
     /// <returns>The usage of each part.</returns>
-    public IReadOnlyDictionary<string, long> Look()
+    public IReadOnlyDictionary<string, long> Inspect()
     {
         _listener.RecordObservableInstruments();
         Assert.Equal(["entries", "peers", "reads", "received", "requests", "unwritten"], _used.Keys.Order());

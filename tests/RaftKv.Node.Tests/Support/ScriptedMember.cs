@@ -15,17 +15,17 @@ internal sealed class ScriptedMember : DrivenMember
     public const long Session = 77;
 
     private readonly CommandApplier _applier;
-    private readonly Queue<NodeInput> _answers = new();
+    private readonly Queue<NodeInput> _responses = new();
 
-    public ScriptedMember(bool isFounder = true, bool isDistrusted = false)
+    public ScriptedMember(bool isInitialMember = true, bool isDistrusted = false)
     {
-        RaftRestore restored = new() { Configuration = isFounder ? Configuration.Of(1, 2, 3) : Configuration.Empty };
+        RaftRestore restored = new() { Configuration = isInitialMember ? Configuration.Of(1, 2, 3) : Configuration.Empty };
         RaftCore core = new(new RaftOptions { Self = Self, Session = Session }, restored, new SplittableRandom(5));
         _applier = new CommandApplier(Machine, Self, Session, LogIndex.Zero);
         NodeDriverOptions options = new()
         {
             Self = Self,
-            AdmittedAt = isFounder ? LogIndex.Zero : null,
+            AdmittedAt = isInitialMember ? LogIndex.Zero : null,
             Session = Session,
             IsDistrusted = isDistrusted,
             MembersChanged = members => Peers = members,
@@ -42,7 +42,7 @@ internal sealed class ScriptedMember : DrivenMember
     public List<Message> Sent { get; } = [];
 
     /// <summary>The nodes that it has sent membership notices to, in order.</summary>
-    public List<NodeId> Asked { get; } = [];
+    public List<NodeId> Requested { get; } = [];
 
     /// <summary>The members that it has requested snapshots from, in order.</summary>
     public List<NodeId> FetchedFrom { get; } = [];
@@ -61,9 +61,9 @@ internal sealed class ScriptedMember : DrivenMember
     {
         Driver.Handle(input);
         Driver.Pump();
-        while (_answers.TryDequeue(out NodeInput? answer))
+        while (_responses.TryDequeue(out NodeInput? response))
         {
-            Driver.Handle(answer);
+            Driver.Handle(response);
             Driver.Pump();
         }
     }
@@ -85,7 +85,7 @@ internal sealed class ScriptedMember : DrivenMember
         Entries = entries,
     });
 
-    public void ReceiveAnswer(long term, ProposeStatus status) => Receive(new ProposeResponse
+    public void ReceiveResponse(long term, ProposeStatus status) => Receive(new ProposeResponse
     {
         Header = new(default, Leader, Self, new Term(term)),
         Session = Session,
@@ -106,17 +106,17 @@ internal sealed class ScriptedMember : DrivenMember
     public override void Persist(Ready ready)
     {
         Sent.AddRange(ready.SendAfterPersist.Span);
-        _answers.Enqueue(new PersistedInput(ready.Number));
+        _responses.Enqueue(new PersistedInput(ready.Number));
     }
 
-    public override void Apply(ReadOnlyMemory<Entry> entries) => _answers.Enqueue(_applier.Apply([entries]));
+    public override void Apply(ReadOnlyMemory<Entry> entries) => _responses.Enqueue(_applier.Apply([entries]));
 
     public override void Send(Message message) => Sent.Add(message);
 
-    public override void SendMembers(NodeId to, MemberNotice notice) => Asked.Add(to);
+    public override void SendMembers(NodeId to, MemberNotice notice) => Requested.Add(to);
 
     // No byte arrives, so there is no need for a receiver.
-    public override ISnapshotSink Receive(long fetch) => new SnapshotIntake(null!, fetch, _answers.Enqueue);
+    public override ISnapshotSink Receive(long fetch) => new SnapshotIntake(null!, fetch, _responses.Enqueue);
 
     public override void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink)
     {

@@ -38,7 +38,7 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public bool EncryptsBySecret { get; init; }
 
-    public TimeSpan IdleTimeout { get; init; } = Until.Patience;
+    public TimeSpan IdleTimeout { get; init; } = Until.WaitLimit;
 
     public ISnapshotSource? Snapshots { get; init; }
 
@@ -51,11 +51,11 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
-    public TimeSpan HandshakeTimeout { get; init; } = Until.Patience;
+    public TimeSpan HandshakeTimeout { get; init; } = Until.WaitLimit;
 
-    public TimeSpan FrameTimeout { get; init; } = Until.Patience;
+    public TimeSpan FrameTimeout { get; init; } = Until.WaitLimit;
 
-    public TimeSpan SilenceTimeout { get; init; } = Until.Patience;
+    public TimeSpan SilenceTimeout { get; init; } = Until.WaitLimit;
 
     public byte Features { get; init; } = WireFormat.FeaturesKnown;
 
@@ -67,9 +67,9 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public int SnapshotStreamsMax { get; init; } = 4;
 
-    public TimeSpan SnapshotStallTimeout { get; init; } = Until.Patience;
+    public TimeSpan SnapshotStallTimeout { get; init; } = Until.WaitLimit;
 
-    public TimeSpan SnapshotKeepTime { get; init; } = Until.Patience;
+    public TimeSpan SnapshotKeepTime { get; init; } = Until.WaitLimit;
 
     public TcpTransport Start(params (long Id, EndPoint Address)[] peers)
     {

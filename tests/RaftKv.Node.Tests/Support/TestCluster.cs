@@ -29,7 +29,7 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    public TimeSpan RequestTimeout { get; init; } = Until.Patience;
+    public TimeSpan RequestTimeout { get; init; } = Until.WaitLimit;
 
     /// <summary>
     /// Elapses in full when a cluster of four shuts down, because the second-to-last leader waits for an election that two members cannot win.

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Tests.Support;
 internal static class Until
 {
     /// <summary>The limit of any wait in a test. It is far longer than any pause on a busy machine.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    public static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(3);
 
     public static Task True(Func<bool> condition, string what) => True(() => Task.FromResult(condition()), what);
 
@@ -15,7 +15,7 @@ internal static class Until
     /// Waits until a new group has written its initial entries and this member has applied them. A sole member then writes nothing more until it gets
     /// a request.
     /// </summary>
-    public static Task Founded(RaftNode node) => True(
+    public static Task Bootstrapped(RaftNode node) => True(
         () => node.Status is { } status
             && status.ActiveFormat != LogFormat.First
             && status.Raft.Configuration is var members && members.Incarnations.Length == members.Members().Length
@@ -24,12 +24,12 @@ internal static class Until
 
     public static async Task True(Func<Task<bool>> condition, string what)
     {
-        using CancellationTokenSource deadline = new(Patience);
+        using CancellationTokenSource deadline = new(WaitLimit);
         using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(5), TimeProvider.System);
         while (!await condition())
         {
             // The condition is checked once more after the deadline, because this thread may have been paused until then.
-            Assert.False(deadline.IsCancellationRequested, $"Waited {Patience} in vain until {what}.");
+            Assert.False(deadline.IsCancellationRequested, $"Waited {WaitLimit} in vain until {what}.");
             await timer.WaitForNextTickAsync(CancellationToken.None);
         }
     }

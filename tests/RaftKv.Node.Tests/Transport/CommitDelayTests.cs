@@ -34,10 +34,10 @@ public sealed class CommitDelayTests : IDisposable
     public void The_timer_sends_the_last_commit_message_and_later_ones_are_not_delayed()
     {
         Write(100, Millisecond);
-        Assert.True(_delay.Delays(Commit));
+        Assert.True(_delay.ShouldDelay(Commit));
         _time.Advance(CommitDelay.DelayMax);
         Assert.Equal(1, _timeOuts);
-        Assert.False(_delay.Delays(Other));
+        Assert.False(_delay.ShouldDelay(Other));
         Assert.Equal(0, Write(CommitDelay.StreakMin, Millisecond));
     }
 
@@ -45,10 +45,10 @@ public sealed class CommitDelayTests : IDisposable
     public void A_second_commit_message_in_a_row_and_a_quiesce_heartbeat_are_never_delayed()
     {
         Write(100, Millisecond);
-        Assert.True(_delay.Delays(Commit));
-        Assert.False(_delay.Delays(Commit));
-        Assert.False(_delay.Delays(Other));
-        Assert.False(_delay.Delays(new Heartbeat { Header = Header, Commit = new LogIndex(1), Round = 0, Quiesce = true }));
+        Assert.True(_delay.ShouldDelay(Commit));
+        Assert.False(_delay.ShouldDelay(Commit));
+        Assert.False(_delay.ShouldDelay(Other));
+        Assert.False(_delay.ShouldDelay(new Heartbeat { Header = Header, Commit = new LogIndex(1), Round = 0, Quiesce = true }));
     }
 
     [Theory]
@@ -60,7 +60,7 @@ public sealed class CommitDelayTests : IDisposable
         Message response = wrote
             ? new ProposeResponse { Header = Header, Session = 1, Results = default }
             : new ReadIndexResponse { Header = Header, Session = 1, Sequence = 1, Index = new LogIndex(1) };
-        Assert.False(_delay.Delays(response));
+        Assert.False(_delay.ShouldDelay(response));
         Assert.Equal(0, Write(1000, Millisecond));
         Assert.Equal(10, Write(10, Millisecond));
     }
@@ -73,9 +73,9 @@ public sealed class CommitDelayTests : IDisposable
         int delayed = 0;
         for (int write = 0; write < writes; write++)
         {
-            delayed += _delay.Delays(Commit) ? 1 : 0;
+            delayed += _delay.ShouldDelay(Commit) ? 1 : 0;
             _time.Advance(pause);
-            Assert.False(_delay.Delays(Other));
+            Assert.False(_delay.ShouldDelay(Other));
         }
         return delayed;
     }

@@ -119,9 +119,9 @@ public sealed class FrameTests
         Assert.Equal(LogFormatRange.First, Handshake.Decode(new ReadOnlySequence<byte>(Convert.FromHexString(Before)))!.Formats);
         byte[] downwards = Convert.FromHexString(Before + "00" + "0100020001000100");
         Assert.Null(Handshake.Decode(new ReadOnlySequence<byte>(downwards)));
-        Assert.Equal("0100" + "0100020003000401", Convert.ToHexString(new Welcome(1, 0, formats).Encode()));
-        Assert.Equal(new Welcome(1, 0, formats), Welcome.Decode(Convert.FromHexString("0100" + "0100020003000401")));
-        Assert.Null(Welcome.Decode([1, 0, 9, 9]));
+        Assert.Equal("0100" + "0100020003000401", Convert.ToHexString(new HandshakeResponse(1, 0, formats).Encode()));
+        Assert.Equal(new HandshakeResponse(1, 0, formats), HandshakeResponse.Decode(Convert.FromHexString("0100" + "0100020003000401")));
+        Assert.Null(HandshakeResponse.Decode([1, 0, 9, 9]));
     }
 
     [Fact]
@@ -133,11 +133,12 @@ public sealed class FrameTests
             From = new NodeId(1),
             To = new NodeId(2),
             Purpose = ConnectionPurpose.Messages,
-            Statement = new MemberStatement(7, []),
+            IdentityInfo = new MemberIdentityInfo(7, []),
         };
         Assert.Equal("orders", Handshake.Decode(new ReadOnlySequence<byte>([.. hello.Encode(), 1, 2, 3]))!.ClusterId);
-        Assert.Equal(new Welcome(1, 0, LogFormatRange.First), Welcome.Decode([1, 0]));
-        Assert.Equal(7, Welcome.Decode([.. new Welcome(1, 0, LogFormatRange.First, new MemberStatement(7, [])).Encode(), 9, 9])?.Statement?.Run);
+        Assert.Equal(new HandshakeResponse(1, 0, LogFormatRange.First), HandshakeResponse.Decode([1, 0]));
+        Assert.Equal(7, HandshakeResponse.Decode(
+            [.. new HandshakeResponse(1, 0, LogFormatRange.First, new MemberIdentityInfo(7, [])).Encode(), 9, 9])?.IdentityInfo?.RunId);
     }
 
     [Fact]
@@ -175,13 +176,13 @@ public sealed class FrameTests
             int length = FrameCompression.Compress(body, compressed);
             if (length == 0)
                 continue;
-            Assert.True(FrameCompression.TryRestore(compressed.AsSpan(0, length), body.Length, ref buffer, out int restored));
+            Assert.True(FrameCompression.TryDecompress(compressed.AsSpan(0, length), body.Length, ref buffer, out int restored));
             Assert.Equal(body, buffer[..restored]);
-            Assert.False(FrameCompression.TryRestore(compressed.AsSpan(0, length), body.Length - 1, ref buffer, out _));
-            Assert.False(FrameCompression.TryRestore(compressed.AsSpan(0, random.Next(length)), body.Length, ref buffer, out _));
+            Assert.False(FrameCompression.TryDecompress(compressed.AsSpan(0, length), body.Length - 1, ref buffer, out _));
+            Assert.False(FrameCompression.TryDecompress(compressed.AsSpan(0, random.Next(length)), body.Length, ref buffer, out _));
             compressed[random.Next(length)] ^= (byte)(1 + random.Next(255));
             // Damage is either detected or changes the output. It never throws or writes past the end.
-            FrameCompression.TryRestore(compressed.AsSpan(0, length), body.Length, ref buffer, out _);
+            FrameCompression.TryDecompress(compressed.AsSpan(0, length), body.Length, ref buffer, out _);
         }
     }
 
@@ -191,7 +192,7 @@ public sealed class FrameTests
         byte[] buffer = [];
         byte[] compressed = new byte[100];
         BinaryPrimitives.WriteUInt32LittleEndian(compressed, 50_000_000);
-        Assert.False(FrameCompression.TryRestore(compressed, int.MaxValue, ref buffer, out _));
+        Assert.False(FrameCompression.TryDecompress(compressed, int.MaxValue, ref buffer, out _));
         Assert.Empty(buffer);
     }
 

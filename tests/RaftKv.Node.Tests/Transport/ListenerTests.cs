@@ -18,7 +18,7 @@ public sealed class ListenerTests
         await using RaftNode node = await StartAsync(new RaftNodeOptions { DataDirectory = directory.Path, Listen = new(IPAddress.Parse(any), 0) });
         Assert.Equal(IPAddress.Parse(any), node.ListenEndPoint!.Address);
         foreach (IPAddress own in (IPAddress[])[IPAddress.Loopback, IPAddress.IPv6Loopback])
-            await AnswersAsync(new IPEndPoint(own, node.ListenEndPoint.Port));
+            await RespondsAsync(new IPEndPoint(own, node.ListenEndPoint.Port));
     }
 
     [Fact]
@@ -37,7 +37,7 @@ public sealed class ListenerTests
         for (int round = 0; round < 2; round++)
         {
             await using RaftNode node = await StartAsync(Options(second));
-            await AnswersAsync(second);
+            await RespondsAsync(second);
         }
     }
 
@@ -52,12 +52,12 @@ public sealed class ListenerTests
 
         await using RaftNode node = await StartAsync(new RaftNodeOptions { DataDirectory = directory.Path, ListenSocket = listener });
 
-        await AnswersAsync(Loopback.AddressOf(listener));
+        await RespondsAsync(Loopback.AddressOf(listener));
         Assert.Null(node.Status.StopReason);
     }
 
     private static async Task<RaftNode> StartAsync(RaftNodeOptions options) => await RaftNode.StartAsync(options, _ => new ListMachine());
 
-    private static async Task AnswersAsync(EndPoint address) =>
+    private static async Task RespondsAsync(EndPoint address) =>
         Assert.NotEqual(new NodeId(2), await MemberLookup.FindAsync("raftkv", address, new IPEndPoint(IPAddress.Loopback, 1)));
 }

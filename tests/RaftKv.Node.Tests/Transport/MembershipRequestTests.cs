@@ -36,15 +36,15 @@ public sealed class MembershipRequestTests : IAsyncDisposable
     [Fact]
     public void A_response_round_trips_and_random_bytes_do_not_throw()
     {
-        MembershipAnswer answer = new(MembershipVerdict.NotLeader, new NodeId(3), "db3:7003", "Member 2 does not lead.");
-        Assert.Equal(answer, MembershipAnswer.Decode(answer.Encode()));
+        MembershipResponse response = new(MembershipVerdict.NotLeader, new NodeId(3), "db3:7003", "Member 2 does not lead.");
+        Assert.Equal(response, MembershipResponse.Decode(response.Encode()));
         SplittableRandom random = new(5);
         for (int round = 0; round < 2000; round++)
         {
             byte[] bytes = new byte[random.Next(60)];
             for (int i = 0; i < bytes.Length; i++)
                 bytes[i] = (byte)random.Next(256);
-            _ = MembershipAnswer.Decode(bytes);
+            _ = MembershipResponse.Decode(bytes);
             _ = MembershipRequest.Decode(bytes);
         }
     }
@@ -56,17 +56,17 @@ public sealed class MembershipRequestTests : IAsyncDisposable
         TcpMember two = Member(new TcpMember(2) { Membership = desk });
         TcpMember four = Member(new TcpMember(4));
         two.Start((1, Somewhere));
-        TcpTransport stranger = four.Start();
+        TcpTransport outsider = four.Start();
         foreach (MembershipChange change in Changes())
         {
-            MembershipReply reply = await stranger.AskMembershipAsync(
+            MembershipCallResult reply = await outsider.RequestMembershipAsync(
                 NodeId.None, two.Address, new MembershipRequest(default, change), Token);
             bool isOwnAddition = change.IsAdditionOf(new NodeId(4));
-            Assert.Equal(isOwnAddition ? MembershipVerdict.Done : null, reply.Answer?.Verdict);
+            Assert.Equal(isOwnAddition ? MembershipVerdict.Done : null, reply.Response?.Verdict);
             if (!isOwnAddition)
                 Assert.Contains("only request to be added itself", reply.Reason, StringComparison.Ordinal);
         }
-        Assert.Equal(3, desk.Asked.Count);
+        Assert.Equal(3, desk.Requested.Count);
         Assert.Empty(two.Received.Knocks);
     }
 
@@ -77,17 +77,17 @@ public sealed class MembershipRequestTests : IAsyncDisposable
         TcpMember two = Member(new TcpMember(2) { Membership = desk });
         TcpMember one = Member(new TcpMember(1));
         two.Start((1, one.Address));
-        TcpTransport asking = one.Start((2, two.Address));
+        TcpTransport requesting = one.Start((2, two.Address));
         MembershipRequest request = new(default, MembershipChange.Remove(new NodeId(3)));
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(Token);
+        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(Token);
 
-        Task<MembershipReply> unanswered = asking.AskMembershipAsync(two.Id, two.Address, request, patience.Token);
-        await desk.WasAsked.WaitAsync(Token);
-        await patience.CancelAsync();
-        MembershipReply silent = await unanswered;
-        MembershipReply other = await asking.AskMembershipAsync(new NodeId(3), two.Address, request, Token);
+        Task<MembershipCallResult> pending = requesting.RequestMembershipAsync(two.Id, two.Address, request, timeout.Token);
+        await desk.WasRequested.WaitAsync(Token);
+        await timeout.CancelAsync();
+        MembershipCallResult silent = await pending;
+        MembershipCallResult other = await requesting.RequestMembershipAsync(new NodeId(3), two.Address, request, Token);
 
-        Assert.Equal((true, null), (silent.WasSent, silent.Answer));
+        Assert.Equal((true, null), (silent.WasSent, silent.Response));
         Assert.False(other.WasSent);
         Assert.Contains("it looks for member 3, this is member 2", other.Reason, StringComparison.Ordinal);
     }
@@ -100,9 +100,9 @@ public sealed class MembershipRequestTests : IAsyncDisposable
         two.Start((1, one.Address));
         TcpTransport stopped = one.Start((2, two.Address));
         await stopped.DisposeAsync();
-        MembershipReply reply = await stopped.AskMembershipAsync(
+        MembershipCallResult reply = await stopped.RequestMembershipAsync(
             two.Id, two.Address, new MembershipRequest(default, MembershipChange.Remove(new NodeId(3))), Token);
-        Assert.Equal((false, null), (reply.WasSent, reply.Answer));
+        Assert.Equal((false, null), (reply.WasSent, reply.Response));
     }
 
     public async ValueTask DisposeAsync()
@@ -132,22 +132,22 @@ public sealed class MembershipRequestTests : IAsyncDisposable
 
     private sealed class Desk : IMembershipHandler
     {
-        private readonly TaskCompletionSource _wasAsked = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private readonly TaskCompletionSource _wasRequested = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        public List<MembershipRequest> Asked { get; } = [];
+        public List<MembershipRequest> Requested { get; } = [];
 
-        public Task WasAsked => _wasAsked.Task;
+        public Task WasRequested => _wasRequested.Task;
 
         public bool IsSilent { get; init; }
 
-        public async Task<MembershipAnswer> ChangeAsync(MembershipRequest request)
+        public async Task<MembershipResponse> ChangeAsync(MembershipRequest request)
         {
-            lock (Asked)
-                Asked.Add(request);
-            _wasAsked.TrySetResult();
+            lock (Requested)
+                Requested.Add(request);
+            _wasRequested.TrySetResult();
             if (IsSilent)
                 await new TaskCompletionSource().Task;
-            return new MembershipAnswer(MembershipVerdict.Done, new NodeId(2), "", "");
+            return new MembershipResponse(MembershipVerdict.Done, new NodeId(2), "", "");
         }
     }
 }

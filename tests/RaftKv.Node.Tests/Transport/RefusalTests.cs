@@ -37,19 +37,19 @@ public sealed class RefusalTests
             Peers = TcpMember.Map(),
             Listener = null!,
             Seed = 1,
-            HandshakeTimeout = Until.Patience,
+            HandshakeTimeout = Until.WaitLimit,
         };
-        Task<(Connection?, Refusal? Refusal)> dialing = Task.Run(() =>
+        Task<(PeerConnection?, Refusal? Refusal)> dialing = Task.Run(() =>
             new Connector(options, () => "").TryConnect(new NodeId(1), Loopback.AddressOf(listener), ConnectionPurpose.Messages, default));
 
-        using (Connection accepted = Connection.Over(await listener.AcceptAsync(), 0))
+        using (PeerConnection accepted = PeerConnection.FromSocket(await listener.AcceptAsync(), 0))
         {
             Refusal.Send(accepted, Format, text, (RefusalCode?)sent);
             accepted.Linger();
         }
 
         Refusal refusal = (await dialing).Refusal!;
-        Assert.Equal((Refusal.Beginning + text, (RefusalCode)understood, true), (refusal.Text, refusal.Code, refusal.IsRemote));
+        Assert.Equal((Refusal.RemotePrefix + text, (RefusalCode)understood, true), (refusal.Text, refusal.Code, refusal.IsRemote));
     }
 
     [Fact]

@@ -22,9 +22,9 @@ public sealed class RepairFrameTests
             new(new LogPosition(new Term(2), new LogIndex(5)), EntryKind.Command, new byte[] { 1, 2, 3 }),
             new(new LogPosition(new Term(3), new LogIndex(6)), EntryKind.Noop, default),
         ];
-        RepairAnswer answer = Assert.IsType<RepairAnswer>(Back(new RepairAnswer(group, Hole, entries)));
-        Assert.Equal((Hole, group), (answer.Hole, answer.Group));
-        Assert.Equal(entries.Select(Text), answer.Entries.ToArray().Select(Text));
+        RepairAnswer response = Assert.IsType<RepairAnswer>(Back(new RepairAnswer(group, Hole, entries)));
+        Assert.Equal((Hole, group), (response.Hole, response.Group));
+        Assert.Equal(entries.Select(Text), response.Entries.ToArray().Select(Text));
         Assert.True(Assert.IsType<RepairAnswer>(Back(new RepairAnswer(group, Hole, default))).Entries.IsEmpty);
     }
 

@@ -22,7 +22,7 @@ public sealed class SecretStretchingTests
         byte[] nonce = [.. new byte[24], .. "pbkdf2v1"u8];
         byte[] key = Rfc2898DeriveBytes.Pbkdf2(Plain, "raftkv shared secret"u8, 100_000, HashAlgorithmName.SHA256, 32);
 
-        (byte[] theirs, byte[] proof) = await AnswerAsync(Options(), nonce);
+        (byte[] theirs, byte[] proof) = await RespondAsync(Options(), nonce);
 
         Assert.Equal(Prove(key, "raftkv connects", theirs, nonce), proof);
     }
@@ -33,10 +33,10 @@ public sealed class SecretStretchingTests
         Requires.SharedSecret();
         TcpTransportOptions options = Options();
         byte[] nonce = new byte[32];
-        Assert.Empty((await AnswerAsync(options, nonce)).Proof);
+        Assert.Empty((await RespondAsync(options, nonce)).Proof);
 
-        options.LegacyProofPolicy.EarlierMemberSeen();
-        (byte[] theirs, byte[] proof) = await AnswerAsync(options, nonce);
+        options.LegacyProofPolicy.LegacyMemberSeen();
+        (byte[] theirs, byte[] proof) = await RespondAsync(options, nonce);
 
         Assert.Equal(Prove(Plain, "raftkv connects", theirs, nonce), proof);
     }
@@ -51,11 +51,11 @@ public sealed class SecretStretchingTests
         LegacyProofPolicy proofs = new(time);
         if (hasPeer)
             proofs.CurrentMemberSeen();
-        Assert.False(proofs.AreAllowed(ConnectionPurpose.Discovery));
+        Assert.False(proofs.IsAllowed(ConnectionPurpose.Discovery));
 
         time.Advance(TimeSpan.FromSeconds(10));
 
-        Assert.Equal(!hasPeer, proofs.AreAllowed(ConnectionPurpose.Discovery));
+        Assert.Equal(!hasPeer, proofs.IsAllowed(ConnectionPurpose.Discovery));
     }
 
     [Fact]
@@ -88,11 +88,11 @@ public sealed class SecretStretchingTests
     private static TcpTransportOptions Options() => new()
     {
         Self = new NodeId(2), ClusterId = "orders", Peers = TcpMember.Map(), Listener = null!, SharedSecret = Secret, Seed = 1,
-        HandshakeTimeout = Until.Patience,
+        HandshakeTimeout = Until.WaitLimit,
     };
 
     // Returns the dialer's nonce and proof. The proof is empty if the dialer closed the connection instead.
-    private static async Task<(byte[] Nonce, byte[] Proof)> AnswerAsync(TcpTransportOptions options, byte[] nonce)
+    private static async Task<(byte[] Nonce, byte[] Proof)> RespondAsync(TcpTransportOptions options, byte[] nonce)
     {
         using Socket listener = Loopback.Bind();
         listener.Listen();

@@ -35,15 +35,15 @@ public sealed class SecretTlsTests : IAsyncDisposable
     public async Task A_proxy_that_terminates_tls_and_relays_the_proofs_is_refused()
     {
         using TestAuthority authority = new();
-        string told = await ConnectThroughAsync(Start(Old, null, encrypts: true), encrypts: true, async (near, far) =>
+        string reported = await ConnectThroughAsync(Start(Old, null, encrypts: true), encrypts: true, async (near, far) =>
         {
             await using SslStream asServer = new(near);
             await using SslStream asClient = new(far, false, (_, shown, _, _) => shown is not null);
-            await asServer.AuthenticateAsServerAsync(TlsKeys.Usable(authority.Issue(1).Certificate));
+            await asServer.AuthenticateAsServerAsync(TlsKeys.EnsureUsable(authority.Issue(1).Certificate));
             await asClient.AuthenticateAsClientAsync("");
             await Task.WhenAny(asServer.CopyToAsync(asClient), asClient.CopyToAsync(asServer));
         });
-        Assert.Equal(Another, told);
+        Assert.Equal(Another, reported);
     }
 
     [Fact]
@@ -68,8 +68,8 @@ public sealed class SecretTlsTests : IAsyncDisposable
             TcpMember member = Start(steps[listener].Secret, steps[listener].Previous, listenerEncrypts);
             for (int dialer = 0; dialer < steps.Length; dialer++)
             {
-                string told = Connect(member.Address, steps[dialer].Secret, steps[dialer].Previous, dialerEncrypts);
-                Assert.Equal(Math.Abs(listener - dialer) < 2 ? "" : Another, told);
+                string reported = Connect(member.Address, steps[dialer].Secret, steps[dialer].Previous, dialerEncrypts);
+                Assert.Equal(Math.Abs(listener - dialer) < 2 ? "" : Another, reported);
             }
         }
     }
@@ -116,12 +116,12 @@ public sealed class SecretTlsTests : IAsyncDisposable
             PreviousSharedSecret = previous,
             EncryptsBySecret = encrypts,
             Seed = 1,
-            HandshakeTimeout = Until.Patience,
+            HandshakeTimeout = Until.WaitLimit,
         };
-        (Connection? connection, string told) =
+        (PeerConnection? connection, string reported) =
             new Connector(options, () => "").Connect(new NodeId(1), address, ConnectionPurpose.Membership, default);
         connection?.Dispose();
-        return told;
+        return reported;
     }
 
     private static async Task<string> ConnectThroughAsync(TcpMember member, bool encrypts, Func<Stream, Stream, Task> pass)
@@ -131,7 +131,7 @@ public sealed class SecretTlsTests : IAsyncDisposable
         Task<string> connecting = Task.Run(() => Connect(Loopback.AddressOf(proxy), Old, null, encrypts));
         await using NetworkStream near = new(await proxy.AcceptAsync(), ownsSocket: true);
         await using NetworkStream far = new(await Loopback.ConnectAsync(member.Address), ownsSocket: true);
-        await pass(near, far).WaitAsync(Until.Patience);
+        await pass(near, far).WaitAsync(Until.WaitLimit);
         return await connecting;
     }
 

@@ -43,15 +43,15 @@ public sealed class SharedSecretTests : IAsyncDisposable
     [InlineData(Secret, "another secret of somebody", "it has another shared secret")]
     [InlineData(Secret, null, "it did not show that it knows the shared secret")]
     [InlineData(null, Secret, "it speaks another version of this protocol")]
-    public async Task A_peer_with_a_wrong_or_missing_secret_is_refused_with_the_reason(string? asked, string? shown, string reason)
+    public async Task A_peer_with_a_wrong_or_missing_secret_is_refused_with_the_reason(string? requested, string? shown, string reason)
     {
-        TcpMember one = Member(1, asked, secure: false);
+        TcpMember one = Member(1, requested, secure: false);
         one.Start();
         Connector connector = new(Options(shown), () => "");
-        (Connection? connection, string told) =
+        (PeerConnection? connection, string reported) =
             await Task.Run(() => connector.Connect(one.Id, one.Address, ConnectionPurpose.Messages, default), Token);
         Assert.Null(connection);
-        Assert.Equal($"it refused us: {reason}", told);
+        Assert.Equal($"it refused us: {reason}", reported);
         await Until.True(() => one.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
         Assert.EndsWith($": {reason}", Assert.Single(one.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
     }
@@ -63,18 +63,18 @@ public sealed class SharedSecretTests : IAsyncDisposable
         using Socket listener = Loopback.Bind();
         listener.Listen();
         Connector connector = new(Options(Secret), () => "");
-        Task<(Connection? Connection, string Told)> connecting =
+        Task<(PeerConnection? Connection, string Reported)> connecting =
             Task.Run(() => connector.Connect(new NodeId(1), Loopback.AddressOf(listener), ConnectionPurpose.Messages, default), Token);
         using Socket echo = await listener.AcceptAsync(Token);
-        byte[] said = new byte[36];
+        byte[] output = new byte[36];
         for (int part = 0; part < 2; part++)
         {
-            int count = await echo.ReceiveAsync(said, Token);
-            await echo.SendAsync(said.AsMemory(0, count), Token);
+            int count = await echo.ReceiveAsync(output, Token);
+            await echo.SendAsync(output.AsMemory(0, count), Token);
         }
-        (Connection? connection, string told) = await connecting;
+        (PeerConnection? connection, string reported) = await connecting;
         Assert.Null(connection);
-        Assert.Equal("it has another shared secret", told);
+        Assert.Equal("it has another shared secret", reported);
     }
 
     [Theory]
@@ -84,7 +84,8 @@ public sealed class SharedSecretTests : IAsyncDisposable
     [InlineData("192.0.2.1", null, true)]
     [InlineData("192.0.2.1", Secret, false)]
     public void A_non_loopback_listener_without_a_secret_or_certificates_is_open_to_any_client(string address, string? secret, bool isOpen) =>
-        Assert.Equal(isOpen, Listener.IsOpenToAnybody(new IPEndPoint(IPAddress.Parse(address), 1), new RaftNodeOptions { SharedSecret = secret }));
+        Assert.Equal(
+            isOpen, PeerListener.AllowsUnauthenticated(new IPEndPoint(IPAddress.Parse(address), 1), new RaftNodeOptions { SharedSecret = secret }));
 
     public async ValueTask DisposeAsync()
     {
@@ -109,6 +110,6 @@ public sealed class SharedSecretTests : IAsyncDisposable
         Listener = null!,
         SharedSecret = secret,
         Seed = 1,
-        HandshakeTimeout = Until.Patience,
+        HandshakeTimeout = Until.WaitLimit,
     };
 }

@@ -9,7 +9,7 @@ using RaftKv.Testing.Network;
 namespace RaftKv.Node.Tests.Transport;
 
 /// <summary>
-/// Source: <see cref="Keepalive"/>, <see cref="SnapshotFetch"/>, <see cref="Dialer"/>: a dead peer is distinguished from a slow one.
+/// Source: <see cref="Keepalive"/>, <see cref="SnapshotFetch"/>, <see cref="SocketDialer"/>: a dead peer is distinguished from a slow one.
 /// </summary>
 public sealed class SilenceTests : IAsyncDisposable
 {
@@ -38,7 +38,7 @@ public sealed class SilenceTests : IAsyncDisposable
         one.Start((2, proxy.EndPoint));
         await ArrivesAsync(one, two);
         proxy.Faults = Stalled;
-        await Until.True(() => Says(one, LostEvent, Silent) && Says(two, RefusedEvent, Silent), "both notice");
+        await Until.True(() => Reports(one, LostEvent, Silent) && Reports(two, RefusedEvent, Silent), "both notice");
         proxy.Faults = ProxyFaults.None;
         await ArrivesAsync(one, two);
     }
@@ -75,7 +75,7 @@ public sealed class SilenceTests : IAsyncDisposable
         await ArrivesAsync(one, three);
         long passed = toTwo.PassedBytes;
         toThree.Faults = Stalled;
-        await Until.True(() => Says(one, LostEvent, Silent), "the silence of a later build is noticed");
+        await Until.True(() => Reports(one, LostEvent, Silent), "the silence of a later build is noticed");
         Assert.DoesNotContain(one.Log.Lines(LostEvent), line => line.Contains("member 2", StringComparison.Ordinal));
         Assert.InRange(toTwo.PassedBytes - passed, 0, 1000);
     }
@@ -91,14 +91,14 @@ public sealed class SilenceTests : IAsyncDisposable
         two.Start((1, one.Address));
         PatternSnapshotSink sink = new();
         one.Start((2, proxy.EndPoint)).FetchSnapshot(default, Order, sink);
-        Assert.StartsWith("member 2 cannot be reached: ", await sink.Ended.WaitAsync(Until.Patience), StringComparison.Ordinal);
+        Assert.StartsWith("member 2 cannot be reached: ", await sink.Ended.WaitAsync(Until.WaitLimit), StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_fetch_waits_for_a_responsive_member_with_a_slow_disk()
     {
         using ManualResetEventSlim disk = new();
-        PatternSnapshotSource source = new(99, Position, 2 * SnapshotChunk.BytesMax) { Reading = _ => disk.Wait(Until.Patience) };
+        PatternSnapshotSource source = new(99, Position, 2 * SnapshotChunk.BytesMax) { Reading = _ => disk.Wait(Until.WaitLimit) };
         TcpMember one = Open(new TcpMember(1) { SilenceTimeout = 3 * Short, Features = 0 });
         TcpMember two = Open(new TcpMember(2) { Snapshots = source });
         FaultProxy proxy = Open(new FaultProxy(two.Address, seed: 1));
@@ -111,7 +111,7 @@ public sealed class SilenceTests : IAsyncDisposable
         long passed = proxy.PassedBytes;
         await Until.True(() => proxy.PassedBytes > passed + 4 * Frame.HeaderBytes, "the member is asked whether it runs");
         disk.Set();
-        Assert.Null(await sink.Ended.WaitAsync(Until.Patience));
+        Assert.Null(await sink.Ended.WaitAsync(Until.WaitLimit));
         Assert.Equal([0], sink.Begins);
     }
 
@@ -124,12 +124,12 @@ public sealed class SilenceTests : IAsyncDisposable
         listener.Bind(new IPEndPoint(other, deaf.Address.Port));
         listener.Listen();
         DnsEndPoint name = new("member", deaf.Address.Port);
-        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
 
-        using Socket next = new Dialer(_ => [IPAddress.Loopback, other]).Dial([name], patience.Token).Socket;
+        using Socket next = new SocketDialer(_ => [IPAddress.Loopback, other]).Dial([name], timeout.Token).Socket;
         Assert.Equal(listener.LocalEndPoint, next.RemoteEndPoint);
         int lookUps = 0;
-        using Socket moved = new Dialer(_ => [++lookUps == 1 ? IPAddress.Loopback : other]).Dial([name], patience.Token).Socket;
+        using Socket moved = new SocketDialer(_ => [++lookUps == 1 ? IPAddress.Loopback : other]).Dial([name], timeout.Token).Socket;
         Assert.Equal(listener.LocalEndPoint, moved.RemoteEndPoint);
     }
 
@@ -139,17 +139,17 @@ public sealed class SilenceTests : IAsyncDisposable
         using Socket listener = Loopback.Bind();
         listener.Listen();
         using ManualResetEventSlim over = new();
-        Func<IPAddress[]> answer = () => [IPAddress.Loopback];
-        Dialer dialer = new(_ => answer());
-        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
-        void Dial() => dialer.Dial([new DnsEndPoint("member", Loopback.AddressOf(listener).Port)], patience.Token).Socket.Dispose();
+        Func<IPAddress[]> response = () => [IPAddress.Loopback];
+        SocketDialer dialer = new(_ => response());
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
+        void Dial() => dialer.Dial([new DnsEndPoint("member", Loopback.AddressOf(listener).Port)], timeout.Token).Socket.Dispose();
 
         Dial();
-        answer = () => throw new SocketException((int)SocketError.TryAgain);
+        response = () => throw new SocketException((int)SocketError.TryAgain);
         Dial();
-        answer = () => throw new SocketException((int)SocketError.HostNotFound);
+        response = () => throw new SocketException((int)SocketError.HostNotFound);
         Assert.Equal(SocketError.HostNotFound, Assert.Throws<SocketException>(Dial).SocketErrorCode);
-        answer = () => over.Wait(Until.Patience) ? [] : [];
+        response = () => over.Wait(Until.WaitLimit) ? [] : [];
         Dial();
         over.Set();
     }
@@ -160,7 +160,7 @@ public sealed class SilenceTests : IAsyncDisposable
             await one.DisposeAsync();
     }
 
-    private static bool Says(TcpMember member, int eventId, string end) =>
+    private static bool Reports(TcpMember member, int eventId, string end) =>
         member.Log.Lines(eventId).Any(line => line.EndsWith(end, StringComparison.Ordinal));
 
     private static Task ArrivesAsync(TcpMember from, TcpMember to)

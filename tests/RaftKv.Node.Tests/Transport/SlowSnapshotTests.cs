@@ -50,7 +50,7 @@ public sealed class SlowSnapshotTests
     {
         PatternSnapshotSink sink = new();
         member.Transport.FetchSnapshot(new GroupId(group), Order, sink);
-        return sink.Ended.WaitAsync(Until.Patience);
+        return sink.Ended.WaitAsync(Until.WaitLimit);
     }
 
     // Blocks the snapshots of group 0.

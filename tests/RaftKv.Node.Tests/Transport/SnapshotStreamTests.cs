@@ -150,12 +150,12 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     {
         ManualTime time = new();
         RateLimit limit = new(1000, time);
-        Assert.Equal(TimeSpan.Zero, limit.Take(500));
-        Assert.Equal(TimeSpan.FromMilliseconds(500), limit.Take(500));
+        Assert.Equal(TimeSpan.Zero, limit.Reserve(500));
+        Assert.Equal(TimeSpan.FromMilliseconds(500), limit.Reserve(500));
         time.Advance(TimeSpan.FromMilliseconds(100));
-        Assert.Equal(TimeSpan.FromMilliseconds(900), limit.Take(500));
+        Assert.Equal(TimeSpan.FromMilliseconds(900), limit.Reserve(500));
         time.Advance(TimeSpan.FromSeconds(2));
-        Assert.Equal(TimeSpan.Zero, limit.Take(500));
+        Assert.Equal(TimeSpan.Zero, limit.Reserve(500));
     }
 
     [Fact]
@@ -232,7 +232,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     private static SnapshotOrder Order(long index = 1000) =>
         new(new NodeId(2), new LogPosition(new Term(3), new LogIndex(index)), WithoutState: false);
 
-    private static Task<string?> Ended(PatternSnapshotSink sink) => sink.Ended.WaitAsync(Until.Patience);
+    private static Task<string?> Ended(PatternSnapshotSink sink) => sink.Ended.WaitAsync(Until.WaitLimit);
 
     private TcpMember Member(TcpMember member)
     {

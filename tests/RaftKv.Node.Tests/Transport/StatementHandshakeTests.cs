@@ -35,8 +35,8 @@ public sealed class StatementHandshakeTests
         two.Start((1, one.Address));
         await Until.True(() => one.Log.Lines(22).Length == 1 && two.Log.Lines(22).Length == 1, "they are connected both ways");
 
-        first.Commit(default, Configuration.Parse(Identified + "7"), disk: 1);
-        second.Commit(default, Configuration.Parse(Identified + "8"), disk: 2);
+        first.Commit(default, Configuration.Parse(Identified + "7"), incarnation: 1);
+        second.Commit(default, Configuration.Parse(Identified + "8"), incarnation: 2);
 
         await Until.True(() => IsRefused(one) && IsRefused(two), "both say why");
     }
@@ -46,10 +46,10 @@ public sealed class StatementHandshakeTests
 
     private static MemberRegister Register(long id, long identity)
     {
-        MemberRegister register = new(new NodeId(id), "orders", run: id);
+        MemberRegister register = new(new NodeId(id), "orders", processId: id);
         Configuration members = Configuration.Parse(identity == 0 ? "voters=(1 2) incarnations=(1:1 2:2) format=2.1" : Identified + identity);
-        register.Follow(default, members);
-        register.Commit(default, members, disk: id);
+        register.OnConfigurationChanged(default, members);
+        register.Commit(default, members, incarnation: id);
         return register;
     }
 }

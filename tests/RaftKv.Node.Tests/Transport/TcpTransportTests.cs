@@ -47,7 +47,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         one.Announce(default, new LogIndex(77));
         one.Flush();
         two.Flush();
-        await Until.True(() => HasHeard(_atOne, 1000) && HasHeard(_atTwo, 1000) && _atTwo.Applied == 77, "all arrived");
+        await Until.True(() => HasReceived(_atOne, 1000) && HasReceived(_atTwo, 1000) && _atTwo.Applied == 77, "all arrived");
         foreach (RecordingReceiver receiver in (RecordingReceiver[])[_atOne, _atTwo])
             Assert.Equal(Enumerable.Range(1, 1000).Select(n => (long)n), Rounds(receiver).Where(round => round > 0));
         Assert.Empty(_log.Lines(RefusedEvent));
@@ -77,10 +77,10 @@ public sealed class TcpTransportTests : IAsyncDisposable
         TcpTransport one = Open(One, _socketOne, Two, _socketTwo, _atOne);
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         await ReachesAsync(one, Beat(One, Two, 1), _atTwo);
-        using Socket stranger = await Loopback.ConnectAsync(Loopback.AddressOf(_socketTwo));
-        string address = stranger.LocalEndPoint!.ToString()!;
-        await stranger.SendAsync(Encoding.ASCII.GetBytes(garbage));
-        await Loopback.ReadToEndAsync(stranger);
+        using Socket outsider = await Loopback.ConnectAsync(Loopback.AddressOf(_socketTwo));
+        string address = outsider.LocalEndPoint!.ToString()!;
+        await outsider.SendAsync(Encoding.ASCII.GetBytes(garbage));
+        await Loopback.ReadToEndAsync(outsider);
         await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
         Assert.Equal([$"Node 2 closed the connection from {address}: {reason}"], _log.Lines(RefusedEvent));
         await ReachesAsync(one, Beat(One, Two, 2), _atTwo);
@@ -110,9 +110,9 @@ public sealed class TcpTransportTests : IAsyncDisposable
     public async Task A_non_member_with_a_valid_handshake_is_rejected()
     {
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
-        using Socket stranger = await IntroducedAsync(new NodeId(9));
-        string said = Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(stranger));
-        Assert.Contains("it says it is member 9, which is no other member here", said, StringComparison.Ordinal);
+        using Socket outsider = await IntroducedAsync(new NodeId(9));
+        string output = Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(outsider));
+        Assert.Contains("it says it is member 9, which is no other member here", output, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -121,7 +121,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         using Socket member = await IntroducedAsync(One);
         byte[] frame = new byte[Frame.HeaderBytes];
-        Frame.Seal(frame, FrameKind.Messages, Form);
+        Frame.WriteHeader(frame, FrameKind.Messages, Form);
         BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(8), 0x8000_0000);
         await member.SendAsync(frame, TestContext.Current.CancellationToken);
         await Loopback.ReadToEndAsync(member);
@@ -135,8 +135,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         using (Socket newer = await IntroducedAsync(One, versionMin: 2, versionMax: 3))
         {
-            string said = Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(newer));
-            Assert.Contains("it supports versions 2 to 3 of this protocol, this member 1 to 1", said, StringComparison.Ordinal);
+            string output = Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(newer));
+            Assert.Contains("it supports versions 2 to 3 of this protocol, this member 1 to 1", output, StringComparison.Ordinal);
         }
         await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
         Assert.Single(_log.Lines(RefusedEvent));
@@ -229,8 +229,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
             Peers = TcpMember.Map(),
             Listener = _socketOne,
             Seed = 1,
-            HandshakeTimeout = Until.Patience,
-            SilenceTimeout = Until.Patience,
+            HandshakeTimeout = Until.WaitLimit,
+            SilenceTimeout = Until.WaitLimit,
         };
         EndPoint address = Loopback.AddressOf(_socketTwo);
         WorkerPool threads = new("sender test", 2);
@@ -238,7 +238,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
             new(options, Two, address, new Connector(options, () => ""), new QueueBudget(1024 * 1024), _atOne, threads);
         threads.Add(sender.Run);
         await Until.True(() => sender.Formats is not null, "the members are connected");
-        Task asking = Task.Run(
+        Task requesting = Task.Run(
             () =>
             {
                 while (sender.Formats is not null)
@@ -255,7 +255,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         while (await received.Arrived.WaitAsync(TimeSpan.FromSeconds(30), Token) && ++left < 2000);
         sender.Dispose();
         await threads.StopAsync();
-        await asking;
+        await requesting;
         Assert.Equal(2000, left);
     }
 
@@ -270,7 +270,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         FrameBuffer portion = Assert.Single(queue.Take(out _, out _));
         Assert.False(queue.TryAdd(Beat(One, Two, 2)));
         Assert.Equal(bytes, room.Used);
-        queue.GiveBack(portion);
+        queue.Return(portion);
         Assert.Equal(0, room.Used);
         Assert.True(queue.TryAdd(Beat(One, Two, 3)));
     }
@@ -280,7 +280,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     {
         int bytes = FrameBuffer.BytesOf(Beat(One, Two, 1));
         QueueBudget room = new(10 * bytes);
-        room.Share(2);
+        room.SetPeerCount(2);
         PeerQueue stuck = new(room);
         PeerQueue other = new(room);
         Assert.Equal(5, Enumerable.Range(0, 100).Count(n => stuck.TryAdd(Beat(One, Two, n))));
@@ -289,7 +289,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         FrameBuffer taken = Assert.Single(stuck.Take(out _, out _));
         stuck.Close();
         Assert.Equal(5 * bytes, room.Used);
-        stuck.GiveBack(taken);
+        stuck.Return(taken);
         Assert.False(stuck.TryAdd(Beat(One, Two, 1)));
         other.Clear();
         Assert.Equal(0, room.Used);
@@ -316,13 +316,13 @@ public sealed class TcpTransportTests : IAsyncDisposable
 
     private static IEnumerable<long> Rounds(RecordingReceiver receiver) => receiver.Messages.Select(message => ((Heartbeat)message).Round);
 
-    private static bool HasHeard(RecordingReceiver receiver, long round) => Rounds(receiver).Contains(round);
+    private static bool HasReceived(RecordingReceiver receiver, long round) => Rounds(receiver).Contains(round);
 
     // A message that is sent before the connection is open may be lost, so resend it until it arrives.
     private static Task ReachesAsync(TcpTransport from, Heartbeat beat, RecordingReceiver at) => Until.True(
         () =>
         {
-            if (HasHeard(at, beat.Round))
+            if (HasReceived(at, beat.Round))
                 return true;
             from.Send(beat);
             from.Flush();
@@ -377,9 +377,9 @@ public sealed class TcpTransportTests : IAsyncDisposable
                 Logger = _log,
                 Seed = 1,
                 HalfOpenMax = halfOpenMax,
-                HandshakeTimeout = Until.Patience,
-                FrameTimeout = Until.Patience,
-                SilenceTimeout = Until.Patience,
+                HandshakeTimeout = Until.WaitLimit,
+                FrameTimeout = Until.WaitLimit,
+                SilenceTimeout = Until.WaitLimit,
             },
             receiver);
         transport.Start();

@@ -19,9 +19,9 @@ public sealed class TlsKeysTests : IDisposable
     [Fact]
     public void A_key_is_imported_once_however_many_connections_use_it()
     {
-        X509Certificate2 usable = TlsKeys.Usable(_certificate);
+        X509Certificate2 usable = TlsKeys.EnsureUsable(_certificate);
 
-        Assert.Same(usable, TlsKeys.Usable(_certificate));
+        Assert.Same(usable, TlsKeys.EnsureUsable(_certificate));
         Assert.Equal((_certificate.Thumbprint, true), (usable.Thumbprint, usable.HasPrivateKey));
     }
 

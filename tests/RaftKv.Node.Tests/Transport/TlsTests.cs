@@ -16,7 +16,7 @@ public sealed class TlsTests : IAsyncDisposable
     private const int LostEvent = 21;
 
     private readonly TestAuthority _authority = new();
-    private readonly TestAuthority _stranger = new();
+    private readonly TestAuthority _outsider = new();
     private readonly ReservedPort _nobody = new();
     private readonly List<IAsyncDisposable> _open = [];
 
@@ -31,7 +31,7 @@ public sealed class TlsTests : IAsyncDisposable
         PatternSnapshotSink sink = new();
         from.FetchSnapshot(default, new SnapshotOrder(two.Id, new LogPosition(new Term(1), new LogIndex(1)), false), sink);
         await Until.True(() => Arrives(from, 1, two) && Arrives(to, 2, one), "messages arrive both ways");
-        Assert.Null(await sink.Ended.WaitAsync(Until.Patience));
+        Assert.Null(await sink.Ended.WaitAsync(Until.WaitLimit));
         Assert.Empty(two.Log.Lines(RefusedEvent));
     }
 
@@ -45,9 +45,9 @@ public sealed class TlsTests : IAsyncDisposable
         await Until.True(() => Arrives(to, 2, one), "messages arrive");
 
         (TcpMember strict, _) = await PairAsync();
-        (Connection? connection, string told) = await ConnectAsync(_authority.IssueUnnamed(), strict);
+        (PeerConnection? connection, string reported) = await ConnectAsync(_authority.IssueUnnamed(), strict);
         Assert.Null(connection);
-        Assert.NotEmpty(told);
+        Assert.NotEmpty(reported);
     }
 
     [Theory]
@@ -60,16 +60,16 @@ public sealed class TlsTests : IAsyncDisposable
     {
         TransportCertificates wrong = what switch
         {
-            "untrusted" => With(_stranger.Issue(1)),
+            "untrusted" => With(_outsider.Issue(1)),
             "expired" => _authority.Issue(1, validFromDays: -20, validToDays: -10),
             "early" => _authority.Issue(1, validFromDays: 10, validToDays: 20),
             "cluster" => _authority.Issue(1, "other"),
             _ => _authority.Issue(3),
         };
         (TcpMember two, TcpTransport three) = await PairAsync();
-        (Connection? connection, string told) = await ConnectAsync(wrong, two);
+        (PeerConnection? connection, string reported) = await ConnectAsync(wrong, two);
         Assert.Null(connection);
-        Assert.StartsWith($"it refused us: {reason}", told, StringComparison.Ordinal);
+        Assert.StartsWith($"it refused us: {reason}", reported, StringComparison.Ordinal);
         await Until.True(() => two.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
         Assert.Contains($": {reason}", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
         int before = two.Received.Messages.Count;
@@ -81,9 +81,9 @@ public sealed class TlsTests : IAsyncDisposable
     {
         (TcpMember two, _) = await PairAsync();
         Connector plain = new(Options(null), () => "");
-        (Connection? connection, string told) = await Task.Run(() => plain.Connect(two.Id, two.Address, ConnectionPurpose.Messages, default));
+        (PeerConnection? connection, string reported) = await Task.Run(() => plain.Connect(two.Id, two.Address, ConnectionPurpose.Messages, default));
         Assert.Null(connection);
-        Assert.Equal("it refused us: it does not speak TLS", told);
+        Assert.Equal("it refused us: it does not speak TLS", reported);
         await Until.True(() => two.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
         Assert.EndsWith(": it does not speak TLS", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
     }
@@ -100,7 +100,7 @@ public sealed class TlsTests : IAsyncDisposable
         {
             ClientCertificates = [_authority.Issue(3).Certificate],
             EnabledSslProtocols = System.Security.Authentication.SslProtocols.Tls12,
-        }).WaitAsync(Until.Patience);
+        }).WaitAsync(Until.WaitLimit);
         Assert.True(tls.IsMutuallyAuthenticated);
     }
 
@@ -114,7 +114,7 @@ public sealed class TlsTests : IAsyncDisposable
         try
         {
             await tls.AuthenticateAsClientAsync("member");
-            await tls.ReadExactlyAsync(new byte[1]).AsTask().WaitAsync(Until.Patience);
+            await tls.ReadExactlyAsync(new byte[1]).AsTask().WaitAsync(Until.WaitLimit);
         }
         catch (Exception e) when (e is IOException or System.Security.Authentication.AuthenticationException)
         {
@@ -129,11 +129,11 @@ public sealed class TlsTests : IAsyncDisposable
     {
         TcpMember impostor = Member(new TcpMember(2) { Certificates = new SettableCertificates(_authority.Issue(3)) });
         impostor.Start((1, impostor.Address));
-        (Connection? connection, string told) = await ConnectAsync(_authority.Issue(1), impostor);
+        (PeerConnection? connection, string reported) = await ConnectAsync(_authority.Issue(1), impostor);
         Assert.Null(connection);
-        Assert.Equal("its certificate names raftkv://orders/3, not raftkv://orders/2", told);
+        Assert.Equal("its certificate names raftkv://orders/3, not raftkv://orders/2", reported);
         await Until.True(
-            () => impostor.Log.Lines(RefusedEvent).Any(line => line.EndsWith($"it refused us: {told}", StringComparison.Ordinal)), "it is told");
+            () => impostor.Log.Lines(RefusedEvent).Any(line => line.EndsWith($"it refused us: {reported}", StringComparison.Ordinal)), "it is told");
     }
 
     [Theory]
@@ -170,10 +170,10 @@ public sealed class TlsTests : IAsyncDisposable
         TcpMember two = Member(new TcpMember(2) { Certificates = new SettableCertificates(Of(new CertificateChain("two", trusted), false)) });
         two.Start((1, _nobody.Address));
 
-        (Connection? connection, string told) = await ConnectAsync(Of(leaf, shown is not ("its own" or "its namesake's")), two);
+        (PeerConnection? connection, string reported) = await ConnectAsync(Of(leaf, shown is not ("its own" or "its namesake's")), two);
         connection?.Dispose();
         Assert.Equal(reason.Length == 0, connection is not null);
-        Assert.Contains(reason, told, StringComparison.Ordinal);
+        Assert.Contains(reason, reported, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -237,7 +237,7 @@ public sealed class TlsTests : IAsyncDisposable
             await member.DisposeAsync();
         _nobody.Dispose();
         _authority.Dispose();
-        _stranger.Dispose();
+        _outsider.Dispose();
     }
 
     private static bool Arrives(TcpTransport from, long id, TcpMember to)
@@ -270,10 +270,10 @@ public sealed class TlsTests : IAsyncDisposable
         Listener = null!,
         Certificates = certificates,
         Seed = 1,
-        HandshakeTimeout = Until.Patience,
+        HandshakeTimeout = Until.WaitLimit,
     };
 
-    private static Task<(Connection? Connection, string Reason)> ConnectAsync(TransportCertificates shown, TcpMember to) =>
+    private static Task<(PeerConnection? Connection, string Reason)> ConnectAsync(TransportCertificates shown, TcpMember to) =>
         Task.Run(() => new Connector(Options(new SettableCertificates(shown)), () => "")
             .Connect(to.Id, to.Address, ConnectionPurpose.Messages, default));
 

@@ -96,7 +96,7 @@ public sealed class AutopilotTests
     {
         for (ulong seed = 1; seed <= 5; seed++)
         {
-            SimulatedCluster cluster = Started(seed, founders: replicas);
+            SimulatedCluster cluster = Started(seed, initialMembers: replicas);
             for (int oldest = 0; oldest < 9; oldest++)
             {
                 Join(cluster);
@@ -144,7 +144,7 @@ public sealed class AutopilotTests
     [Fact]
     public void A_single_member_grows_to_three_voters_in_one_step()
     {
-        SimulatedCluster cluster = Started(1, founders: 1, learners: 1);
+        SimulatedCluster cluster = Started(1, initialMembers: 1, learners: 1);
         cluster.Run(5 * Second);
         Assert.Equal(1, Members(cluster.Leader!).Voters.Length);
         Join(cluster);
@@ -191,7 +191,7 @@ public sealed class AutopilotTests
                 cluster.Run(cluster.Random.Next(4 * Second));
                 foreach (SimulatedNode stopped in cluster.Nodes.Where(node => node.IsUp && !node.IsWorking))
                     stopped.Exit();
-                AddStrangers(cluster);
+                AddOutsiders(cluster);
             }
             cluster.Run(6 * Second);
             foreach (SimulatedNode stopped in cluster.Nodes.Where(node => !node.IsWorking))
@@ -200,7 +200,7 @@ public sealed class AutopilotTests
             for (int round = 0; round < 10; round++)
             {
                 cluster.Run(Second);
-                AddStrangers(cluster);
+                AddOutsiders(cluster);
             }
             Write(cluster);
             cluster.RunUntil(() => cluster.Nodes.All(node => IsReady(node) && node.Driver!.Health is { Voters: 3, FailuresTolerated: 1 }));
@@ -229,7 +229,7 @@ public sealed class AutopilotTests
         }
     }
 
-    private static void AddStrangers(SimulatedCluster cluster)
+    private static void AddOutsiders(SimulatedCluster cluster)
     {
         if (cluster.Leader is not { IsWorking: true } leader)
             return;
@@ -238,11 +238,11 @@ public sealed class AutopilotTests
     }
 
     private static SimulatedCluster Started(
-        ulong seed, int founders = 3, int learners = 0, Func<NodeId, string?>? zoneOf = null, Func<NodeId, int?>? ordinalOf = null)
+        ulong seed, int initialMembers = 3, int learners = 0, Func<NodeId, string?>? zoneOf = null, Func<NodeId, int?>? ordinalOf = null)
     {
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {
-            Seed = seed, Members = founders, Voters = 3, ZoneOf = zoneOf, OrdinalOf = ordinalOf, Formats = Today,
+            Seed = seed, Members = initialMembers, Voters = 3, ZoneOf = zoneOf, OrdinalOf = ordinalOf, Formats = Today,
             OpenMachine = (_, _) => new ListMachine(),
         });
         Write(cluster, 3);
@@ -263,14 +263,14 @@ public sealed class AutopilotTests
     // Each process ends as soon as its member has stopped. Returns how long the last one took.
     private static long Stop(SimulatedCluster cluster, params SimulatedNode[] nodes)
     {
-        long askedAt = cluster.NowMicros;
+        long requestedAt = cluster.NowMicros;
         Array.ForEach(nodes, node => node.Stop());
         while (nodes.Any(node => node.IsUp))
         {
             cluster.RunUntil(() => nodes.Any(node => node.IsUp && !node.IsWorking));
             nodes.First(node => node.IsUp && !node.IsWorking).Exit();
         }
-        return cluster.NowMicros - askedAt;
+        return cluster.NowMicros - requestedAt;
     }
 
     // Sooner than a dead voter would be replaced.

@@ -163,7 +163,7 @@ public sealed class ClusterTests
             return last.Result is not null;
         });
         cluster.RunUntil(() => cluster.Nodes.All(node => Commands(node).Length == cluster.History.Count));
-        Judge(cluster, writes);
+        Evaluate(cluster, writes);
         return cluster;
     }
 
@@ -214,7 +214,7 @@ public sealed class ClusterTests
         });
     }
 
-    private static void Judge(SimulatedCluster cluster, List<(SimulatedProposal Proposal, long Number)> writes)
+    private static void Evaluate(SimulatedCluster cluster, List<(SimulatedProposal Proposal, long Number)> writes)
     {
         Dictionary<long, int> times = [];
         foreach (byte[] command in Commands(cluster.Nodes[0]))

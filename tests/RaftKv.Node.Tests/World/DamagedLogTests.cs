@@ -53,13 +53,13 @@ public sealed class DamagedLogTests
             using DamagedCluster world = DamagedCluster.WithOneDown(seed);
             SimulatedNode member = world.Member;
             DamagedCluster.DamageEntries(member, 20, 40);
-            List<string> told = [];
-            world.Cluster.TraceLine = told.Add;
+            List<string> reported = [];
+            world.Cluster.TraceLine = reported.Add;
             member.Start();
             Assert.True(member.Driver!.IsRepairing);
             world.WriteUntilWhole(member);
-            Assert.Contains(told, line => line.Contains("has its log", StringComparison.Ordinal));
-            Assert.DoesNotContain(told, line => line.Contains("begins anew", StringComparison.Ordinal));
+            Assert.Contains(reported, line => line.Contains("has its log", StringComparison.Ordinal));
+            Assert.DoesNotContain(reported, line => line.Contains("begins anew", StringComparison.Ordinal));
             Assert.Equal(world.Identity, world.RecordedIdentity);
         }
     }

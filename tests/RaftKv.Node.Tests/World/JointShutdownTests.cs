@@ -36,7 +36,7 @@ public sealed class JointShutdownTests
         Drain([.. cluster.Nodes]);
         Dictionary<SimulatedNode, DrainedInput> drained = cluster.Nodes.ToDictionary(node => node, _ => new DrainedInput());
         foreach (SimulatedNode node in cluster.Nodes)
-            node.Take(drained[node]);
+            node.PostInput(drained[node]);
         cluster.Run(2 * Second);
 
         Assert.Equal([cluster.Leader], cluster.Nodes.Where(node => drained[node].MayClose.IsCompleted));
@@ -51,7 +51,7 @@ public sealed class JointShutdownTests
         (SimulatedNode early, SimulatedNode[] late) = (cluster.Leader!, Followers(cluster));
         Drain(early);
         DrainedInput closing = new();
-        early.Take(closing);
+        early.PostInput(closing);
         cluster.RunUntil(() => closing.MayClose.IsCompleted && cluster.Leader is { } next && next != early);
         cluster.Leader!.TransferLeadership(early.Id);
         cluster.RunUntil(() => cluster.Leader == early);
@@ -147,7 +147,7 @@ public sealed class JointShutdownTests
         Assert.NotNull(write.Result);
     }
 
-    private static void Drain(params SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.Take(new DrainInput(GraceTicks)));
+    private static void Drain(params SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.PostInput(new DrainInput(GraceTicks)));
 
     private static void Stop(SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.Stop());
 }

@@ -29,8 +29,8 @@ public sealed class MembershipTests
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
-            SimulatedCluster cluster = Led(seed, 1, out SimulatedNode founder);
-            SimulatedNode added = Joined(cluster, founder);
+            SimulatedCluster cluster = Led(seed, 1, out SimulatedNode initialMember);
+            SimulatedNode added = Joined(cluster, initialMember);
             foreach (SimulatedNode node in cluster.Nodes)
             {
                 node.Crash();
@@ -40,7 +40,7 @@ public sealed class MembershipTests
             Assert.All(cluster.Nodes, node => Assert.StartsWith("voters=(1 2) incarnations", Members(node).ToString(), StringComparison.Ordinal));
             Write(cluster, cluster.Leader!, 5);
             added.Crash();
-            SimulatedProposal alone = founder.Propose([1]);
+            SimulatedProposal alone = initialMember.Propose([1]);
             cluster.RunUntil(() => alone.IsOver);
             Assert.NotNull(alone.Failure);
         }

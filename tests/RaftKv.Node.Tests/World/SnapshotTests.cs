@@ -59,12 +59,12 @@ public sealed class SnapshotTests
             SimulatedCluster cluster = ClusterOf(seed, out SimulatedNode leader);
             Write(cluster, leader, 200);
             ((TravellingList)leader.Machine!).GivesDamaged = true;
-            List<string> told = [];
-            cluster.TraceLine = told.Add;
+            List<string> reported = [];
+            cluster.TraceLine = reported.Add;
             SimulatedNode added = cluster.AddNode();
             SimulatedMembership wish = leader.Change(MembershipChange.Add(added.Id, SimulatedCluster.AddressOf(added.Id)));
             cluster.RunUntil(() => wish.IsOver && Members(added).IsVoter(added.Id) && Commands(added).Length == 200);
-            Assert.Contains(told, line => line.Contains("took no state: incoming, offset 0: the list is cut", StringComparison.Ordinal));
+            Assert.Contains(reported, line => line.Contains("took no state: incoming, offset 0: the list is cut", StringComparison.Ordinal));
             Assert.Same(leader, cluster.Leader);
         }
     }
@@ -157,7 +157,7 @@ public sealed class SnapshotTests
         cluster.Heal();
         cluster.RunUntil(() => cluster.Nodes.All(node => node.IsUp && Commands(node).Length == cluster.History.Count)
             && writes.All(write => write.Proposal.IsOver || !cluster.Nodes.Any(node => node.Driver!.PendingProposals > 0)));
-        Judge(cluster, writes);
+        Evaluate(cluster, writes);
     }
 
     private static void Restart(SimulatedNode node)
@@ -172,7 +172,7 @@ public sealed class SnapshotTests
         node.Disk.Faults = operation => operation.Number >= fatal ? DiskFault.Crash : DiskFault.None;
     }
 
-    private static void Judge(SimulatedCluster cluster, List<(SimulatedProposal Proposal, long Number)> writes)
+    private static void Evaluate(SimulatedCluster cluster, List<(SimulatedProposal Proposal, long Number)> writes)
     {
         long[] applied = [.. Commands(cluster.Nodes[0]).Select(command => BitConverter.ToInt64(command))];
         Assert.Equal(applied.Length, applied.Distinct().Count());

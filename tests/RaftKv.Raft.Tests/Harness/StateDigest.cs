@@ -20,7 +20,7 @@ internal static class StateDigest
     {
         switch (value)
         {
-            case null or Outbox or Delegate:
+            case null or ReadyOutbox or Delegate:
                 text.Append('-');
                 return;
             case string or ValueType when value is string || value.GetType().IsPrimitive || value.GetType().IsEnum:

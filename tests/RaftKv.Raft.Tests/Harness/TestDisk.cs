@@ -3,12 +3,12 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Raft.Tests.Harness;
 
 /// <summary>A member's simulated disk. It contains exactly the persisted batches, minus the compacted entries.</summary>
-internal sealed class TestDisk(Configuration founding)
+internal sealed class TestDisk(Configuration bootstrap)
 {
     private readonly List<Entry> _log = [];
-    private Configuration _baseConfiguration = founding;
+    private Configuration _baseConfiguration = bootstrap;
 
-    public Configuration Founding { get; } = founding;
+    public Configuration Bootstrap { get; } = bootstrap;
 
     public HardState HardState { get; private set; }
 

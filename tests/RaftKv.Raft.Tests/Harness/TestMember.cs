@@ -164,8 +164,8 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
     }
 
     /// <summary>Replaces the disk with an empty disk.</summary>
-    /// <param name="founding">The initial configuration for the next start.</param>
-    public void Wipe(Configuration founding) => Disk = new TestDisk(founding);
+    /// <param name="bootstrap">The initial configuration for the next start.</param>
+    public void Wipe(Configuration bootstrap) => Disk = new TestDisk(bootstrap);
 
     public void Restart()
     {

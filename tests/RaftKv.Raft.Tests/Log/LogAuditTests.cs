@@ -17,7 +17,7 @@ public sealed class LogAuditTests
         core.Propose(2, new byte[1]);
         Ready ready = core.TakeReady();
         CoreFaulted fault = Assert.IsType<CoreFaulted>(Assert.Single(ready.Events.ToArray()));
-        Assert.Contains("payloadIsAsItWas", fault.Reason, StringComparison.Ordinal);
+        Assert.Contains("isPayloadUnchanged", fault.Reason, StringComparison.Ordinal);
         Assert.Null(ready.Persist);
         Assert.True(ready.SendNow.IsEmpty && ready.Apply.IsEmpty);
         Assert.Equal(ProposeStatus.Faulted, core.Propose(3, payload).Status);

@@ -82,7 +82,7 @@ public sealed class RaftLogTests
     public void Large_entries_are_evicted_a_few_at_a_time()
     {
         RaftLog log = NewLog();
-        log.WantWindow(4096);
+        log.SetWindowTarget(4096);
         for (int i = 1; i <= 100; i++)
             log.Append(new Entry(new LogPosition(new Term(1), new LogIndex(i)), EntryKind.Command, new byte[10_000]));
         TakeUnwritten(log, 1);

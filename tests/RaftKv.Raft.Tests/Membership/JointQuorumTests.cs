@@ -29,7 +29,7 @@ public sealed class JointQuorumTests
             for (int votes = 0; votes < Power(3, Universe); votes++)
             {
                 List<Ballot> ballots = BallotsOf(votes);
-                Assert.Equal(Judge(configuration, ballots), JointQuorum.VoteResult(configuration, ballots.ToArray()));
+                Assert.Equal(Evaluate(configuration, ballots), JointQuorum.VoteResult(configuration, ballots.ToArray()));
             }
         }
     }
@@ -97,7 +97,7 @@ public sealed class JointQuorumTests
         return ballots;
     }
 
-    private static VoteResult Judge(Configuration configuration, List<Ballot> ballots)
+    private static VoteResult Evaluate(Configuration configuration, List<Ballot> ballots)
     {
         int granted = ballots.Where(ballot => ballot.Granted).Sum(ballot => 1 << ((int)ballot.Node.Value - 1));
         int refused = ballots.Where(ballot => !ballot.Granted).Sum(ballot => 1 << ((int)ballot.Node.Value - 1));

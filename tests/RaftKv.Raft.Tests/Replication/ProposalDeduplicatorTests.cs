@@ -14,8 +14,8 @@ public sealed class ProposalDeduplicatorTests
     public void Any_request_ID_is_accepted_only_once(long requestId)
     {
         RequestWindow window = new();
-        Assert.True(window.TryTake(requestId));
-        Assert.False(window.TryTake(requestId));
+        Assert.True(window.TryMarkSeen(requestId));
+        Assert.False(window.TryMarkSeen(requestId));
     }
 
     [Fact]
@@ -23,20 +23,20 @@ public sealed class ProposalDeduplicatorTests
     {
         RequestWindow window = new();
         for (long requestId = long.MaxValue - 3; requestId > 0; requestId++)
-            Assert.True(window.TryTake(requestId));
-        Assert.False(window.TryTake(long.MaxValue - 3));
+            Assert.True(window.TryMarkSeen(requestId));
+        Assert.False(window.TryMarkSeen(long.MaxValue - 3));
     }
 
     [Fact]
     public void An_active_session_is_not_evicted_by_newer_sessions()
     {
         ProposalDeduplicator taken = new();
-        Assert.True(taken.TryTake(new NodeId(2), session: 0, requestId: 0));
+        Assert.True(taken.TryMarkSeen(new NodeId(2), session: 0, requestId: 0));
         for (int session = 1; session <= 200; session++)
         {
-            Assert.True(taken.TryTake(new NodeId(3), session, requestId: 0));
-            Assert.True(taken.TryTake(new NodeId(2), session: 0, requestId: session));
+            Assert.True(taken.TryMarkSeen(new NodeId(3), session, requestId: 0));
+            Assert.True(taken.TryMarkSeen(new NodeId(2), session: 0, requestId: session));
         }
-        Assert.False(taken.TryTake(new NodeId(2), session: 0, requestId: 0));
+        Assert.False(taken.TryMarkSeen(new NodeId(2), session: 0, requestId: 0));
     }
 }

@@ -14,12 +14,12 @@ public sealed class RepeatedProposalTests
     public void A_former_leader_does_not_reject_a_duplicate_of_a_proposal_that_it_appended()
     {
         RaftCore core = Elected();
-        Assert.Equal([(7, ProposeStatus.Appended)], Answers(core, Request(7)));
+        Assert.Equal([(7, ProposeStatus.Appended)], Responds(core, Request(7)));
         while (core.Role == Role.Leader)
             core.Tick();
         Assert.Equal(new Term(1), core.Term);
-        Assert.Empty(Answers(core, Request(7)));
-        Assert.Equal([(8, ProposeStatus.NotLeader)], Answers(core, Request(8)));
+        Assert.Empty(Responds(core, Request(7)));
+        Assert.Equal([(8, ProposeStatus.NotLeader)], Responds(core, Request(8)));
     }
 
     [Fact]
@@ -27,7 +27,7 @@ public sealed class RepeatedProposalTests
     {
         RaftRestore restored = new() { Configuration = Configuration.Of(1, 2, 3), HardState = new HardState(new Term(1), new NodeId(3), default) };
         RaftCore core = new(new RaftOptions { Self = new NodeId(1) }, restored, new(1));
-        Assert.Equal([(7, ProposeStatus.NotLeader)], Answers(core, Request(7)));
+        Assert.Equal([(7, ProposeStatus.NotLeader)], Responds(core, Request(7)));
     }
 
     private static RaftCore Elected()
@@ -43,7 +43,7 @@ public sealed class RepeatedProposalTests
         return core;
     }
 
-    private static (long, ProposeStatus)[] Answers(RaftCore core, ProposeRequest request)
+    private static (long, ProposeStatus)[] Responds(RaftCore core, ProposeRequest request)
     {
         core.Receive(request);
         return [.. Work(core).OfType<ProposeResponse>().SelectMany(response => response.Results.ToArray())

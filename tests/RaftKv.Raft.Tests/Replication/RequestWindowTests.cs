@@ -16,7 +16,7 @@ public sealed class RequestWindowTests
             // IDs close to multiples of a quarter of the ring often share a slot, and often lie at the window's edge.
             long id = Math.Max(0, (((highest / (Size / 4)) + random.Range(-5, random.Chance(0.1) ? 6 : 2)) * (Size / 4)) + random.Next(3));
             bool mayBeTaken = id <= highest - Size || !taken.Add(id);
-            Assert.Equal((mayBeTaken, !mayBeTaken), (window.MayHaveTaken(id), window.TryTake(id)));
+            Assert.Equal((mayBeTaken, !mayBeTaken), (window.MayHaveSeen(id), window.TryMarkSeen(id)));
             highest = Math.Max(highest, id);
         }
     }

@@ -7,11 +7,11 @@ internal static class CommandSimplifier
 {
     /// <summary>Returns simpler variants of a command, simplest first.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="founding">The command that created the group.</param>
-    public static IEnumerable<string> Variants(string command, string founding)
+    /// <param name="bootstrap">The command that created the group.</param>
+    public static IEnumerable<string> Variants(string command, string bootstrap)
     {
         TraceArguments arguments = new(command);
-        bool sharesClocks = new TraceArguments(founding).Is("leases", false);
+        bool sharesClocks = new TraceArguments(bootstrap).Is("leases", false);
         switch (arguments.Name)
         {
             case "nodes":
@@ -29,7 +29,7 @@ internal static class CommandSimplifier
             case "restart" or "mend" or "persist" or "apply":
                 return ["settle"];
             case "heal" when !sharesClocks:
-                return [.. Enumerable.Range(1, new TraceArguments(founding).Count(0)).Select(id => $"elect {id}"), "settle"];
+                return [.. Enumerable.Range(1, new TraceArguments(bootstrap).Count(0)).Select(id => $"elect {id}"), "settle"];
             default:
                 return [];
         }

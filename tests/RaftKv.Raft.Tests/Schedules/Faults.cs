@@ -28,7 +28,7 @@ internal sealed class Faults(RandomGroup group)
             group.Run($"gone {member.Id} {gone}");
     }
 
-    public void CutOrMend()
+    public void CutOrHeal()
     {
         if (!group.Options.Partitions)
             return;

@@ -15,7 +15,7 @@ internal sealed class LeadershipChecker(bool leases)
     private readonly HashSet<(NodeId Leader, Term Term)> _handedOver = [];
     private readonly Dictionary<(NodeId Leader, Term Term, long Round), Moment> _rounds = [];
     private readonly Dictionary<(NodeId Leader, Term Term, NodeId Voter), Moment> _echoes = [];
-    private readonly Dictionary<(NodeId Node, long Session, long Sequence), long> _questions = [];
+    private readonly Dictionary<(NodeId Node, long Session, long Sequence), long> _queries = [];
     private readonly Dictionary<(NodeId Node, long Request), long> _reads = [];
     private readonly HashSet<(NodeId Voter, NodeId Candidate, Term Term, bool IsPreVote)> _unbound = [];
     private readonly Dictionary<NodeId, Word> _words = [];
@@ -72,8 +72,8 @@ internal sealed class LeadershipChecker(bool leases)
                 if (_echoes.GetValueOrDefault((response.To, response.Term, response.From)).Step <= start.Step)
                     _echoes[(response.To, response.Term, response.From)] = start;
                 break;
-            case ReadIndexRequest question:
-                _questions.TryAdd((question.From, question.Session, question.Sequence), Step);
+            case ReadIndexRequest query:
+                _queries.TryAdd((query.From, query.Session, query.Sequence), Step);
                 break;
         }
     }
@@ -91,16 +91,16 @@ internal sealed class LeadershipChecker(bool leases)
     /// </summary>
     public void ReadConfirmed(TestMember member, long request, Message? cause)
     {
-        long asked = _reads[(member.Id, request)];
-        if (cause is ReadIndexResponse answer)
-            Require(_questions[(answer.To, answer.Session, answer.Sequence)] >= asked, "a read is served by a question asked since");
+        long requested = _reads[(member.Id, request)];
+        if (cause is ReadIndexResponse response)
+            Require(_queries[(response.To, response.Session, response.Sequence)] >= requested, "a read is served by a question asked since");
         RaftCore core = member.Core;
         if (core.Role != Role.Leader)
             return;
-        if (asked == Step && cause is null)
+        if (requested == Step && cause is null)
             RequireLease(member.Id, core);
         else
-            RequireQuorum(core, voter => Echo(core, voter) is { } start && start.Step >= asked,
+            RequireQuorum(core, voter => Echo(core, voter) is { } start && start.Step >= requested,
                 "a read is confirmed by a round since it was asked");
     }
 

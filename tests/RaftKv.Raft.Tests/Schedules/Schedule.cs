@@ -80,7 +80,7 @@ internal sealed class Schedule
         else if (_group.Random.Chance(0.25))
             _faults.ReportGone(member.Id);
         else
-            _faults.CutOrMend();
+            _faults.CutOrHeal();
     }
 
     private void Tick(TestMember member)

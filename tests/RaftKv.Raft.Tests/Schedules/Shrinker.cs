@@ -66,8 +66,8 @@ internal sealed class Shrinker(Func<IReadOnlyList<string>, Failure?> failure, lo
         return isAnySimpler;
     }
 
-    private bool TryReplace(int place, string command) =>
-        TryKeep([.. _commands.Take(place), command, .. _commands.Skip(place + 1)]);
+    private bool TryReplace(int location, string command) =>
+        TryKeep([.. _commands.Take(location), command, .. _commands.Skip(location + 1)]);
 
     private bool TryKeep(List<string> candidate)
     {

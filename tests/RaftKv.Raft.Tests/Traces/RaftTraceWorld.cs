@@ -63,9 +63,9 @@ internal sealed class RaftTraceWorld(TraceOutput output)
         _settings = settings;
         SlowMachines = settings.SlowMachines;
         Claims = new Claims(_members, IncarnationOf, settings.LeaseReads);
-        Configuration founding = settings.Founding();
-        foreach (NodeId id in founding.Members())
-            AddMember(id, founding);
+        Configuration bootstrap = settings.Bootstrap();
+        foreach (NodeId id in bootstrap.Members())
+            AddMember(id, bootstrap);
     }
 
     public void AddMember(NodeId id, Configuration configuration)
@@ -196,7 +196,7 @@ internal sealed class RaftTraceWorld(TraceOutput output)
     public void Wipe(TestMember member, bool waits = false)
     {
         _wipes[member.Id] = _wipes.GetValueOrDefault(member.Id) + 1;
-        member.Wipe(waits ? Configuration.Empty : member.Disk.Founding);
+        member.Wipe(waits ? Configuration.Empty : member.Disk.Bootstrap);
     }
 
     // Tells the members which formats their running peers support, as a connection handshake would.

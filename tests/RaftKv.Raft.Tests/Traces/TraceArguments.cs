@@ -45,9 +45,9 @@ internal sealed class TraceArguments
     /// <summary>Whether a named list, such as "1" or "1,3", contains a member. A missing list matches all members.</summary>
     public bool Matches(string name, NodeId node) => Named(name) is not { } list || Nodes(list).Contains(node);
 
-    public NodeId Node(int place) => Nodes(_plain[place]).First();
+    public NodeId Node(int location) => Nodes(_plain[location]).First();
 
-    public int Count(int place) => int.Parse(_plain[place], CultureInfo.InvariantCulture);
+    public int Count(int location) => int.Parse(_plain[location], CultureInfo.InvariantCulture);
 
     public static IEnumerable<NodeId> Nodes(string list) =>
         list.Split(',').Select(word => new NodeId(long.Parse(word, CultureInfo.InvariantCulture)));

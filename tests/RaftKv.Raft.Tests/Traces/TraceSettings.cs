@@ -27,7 +27,7 @@ internal sealed class TraceSettings(TraceArguments arguments)
     /// <summary>The seed for the election timeouts.</summary>
     public ulong Seed => (ulong)arguments.Number("seed", 1);
 
-    public Configuration Founding()
+    public Configuration Bootstrap()
     {
         string voters = string.Join(' ', Enumerable.Range(1, arguments.Count(0)));
         string witnesses = arguments.Named("witness") is { } witness ? $" witnesses=({witness})" : "";

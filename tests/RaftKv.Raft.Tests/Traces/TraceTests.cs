@@ -33,7 +33,7 @@ public sealed class TraceTests
     public void The_README_lists_exactly_the_existing_traces()
     {
         string tour = File.ReadAllText(Path.Combine(Folder(), "README.md"));
-        IEnumerable<string> named = tour.Split('`').Where((_, place) => place % 2 == 1).Order(StringComparer.Ordinal);
+        IEnumerable<string> named = tour.Split('`').Where((_, location) => location % 2 == 1).Order(StringComparer.Ordinal);
         Assert.Equal(Files.Select(file => file.Data), named);
     }
 

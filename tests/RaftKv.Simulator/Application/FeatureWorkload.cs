@@ -4,7 +4,7 @@ namespace RaftKv.Simulator.Application;
 
 /// <summary>
 /// The clients and checks of one feature. A workload injects no faults. If a promise has a precondition, the workload asks
-/// <see cref="ClusterMonitor"/> whether it holds. Its keys begin with a tilde, which keeps them out of the key-value history.
+/// <see cref="FaultMonitor"/> whether it holds. Its keys begin with a tilde, which keeps them out of the key-value history.
 /// </summary>
 internal abstract class FeatureWorkload
 {
@@ -27,5 +27,5 @@ internal abstract class FeatureWorkload
     /// <summary>Makes the final checks, after the faults are healed and all actions have ended.</summary>
     public virtual Task FinishAsync() => Task.CompletedTask;
 
-    protected static FormatException Unknown(string[] words) => new($"'{string.Join(' ', words)}' is not an action of this workload.");
+    protected static FormatException UnknownAction(string[] words) => new($"'{string.Join(' ', words)}' is not an action of this workload.");
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Simulator.Application;
 [SuppressMessage("Design", "CA1001", Justification = "A cancellation source without a timer holds no resources.")]
 internal sealed class Replica(SimulatedNode node, KeyValueStore store)
 {
-    private readonly long _boot = node.Boot;
+    private readonly long _boot = node.BootNumber;
     private readonly CancellationTokenSource _stopping = new();
     private readonly CancellationTokenSource _aborting = new();
 
@@ -17,7 +17,7 @@ internal sealed class Replica(SimulatedNode node, KeyValueStore store)
 
     public TimeProvider Time { get; } = node.Requests!.Time;
 
-    public bool IsAlive => node.Boot == _boot && node.IsWorking;
+    public bool IsAlive => node.BootNumber == _boot && node.IsWorking;
 
     public bool IsRunning => IsAlive && !node.IsPaused;
 

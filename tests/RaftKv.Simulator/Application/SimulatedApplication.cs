@@ -14,7 +14,7 @@ namespace RaftKv.Simulator.Application;
 /// The step <c>app name on</c> creates a workload, and <c>app name action</c> runs one of its actions. Once a member's state has been silently
 /// corrupted, the workloads keep running but their checks are off, because a replica may have acted on a wrong response.
 /// </remarks>
-internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKind[] kinds, Coverage? coverage) : IStoreApplication
+internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKind[] kinds, FeatureCoverage? coverage) : IStoreApplication
 {
     private const long FinishMicrosMax = 400 * FeatureWorkload.Second;
 
@@ -24,9 +24,9 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     private readonly SortedDictionary<string, FeatureWorkload> _features = new(StringComparer.Ordinal);
     private readonly SortedDictionary<NodeId, Replica> _replicas = [];
     private readonly List<string> _actions = [];
-    private readonly int _thread = Environment.CurrentManagedThreadId;
+    private readonly int _threadId = Environment.CurrentManagedThreadId;
     private long? _deadline;
-    private bool _isOver;
+    private bool _isFinished;
 
     public long StoreBytesMax { get; set; }
 
@@ -34,7 +34,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
 
     public SimulatedCluster Cluster => workload.Cluster;
 
-    public ClusterMonitor Monitor => field ??= new ClusterMonitor(workload);
+    public FaultMonitor Monitor => field ??= new FaultMonitor(workload);
 
     public long Now => workload.Now;
 
@@ -60,16 +60,16 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
 
     public void Poll(string? fault)
     {
-        if (coverage is not null && Cluster.Exercised is null)
+        if (coverage is not null && Cluster.FeatureExercised is null)
         {
             coverage.BeginRun();
-            Cluster.Exercised = feature => coverage.Add(feature, Now);
+            Cluster.FeatureExercised = feature => coverage.Add(feature, Now);
         }
         Monitor.Poll(fault?.Split(' ')[0]);
         coverage?.Add(Monitor.Faults, Now);
         if (Now > _deadline)
             throw new SimulationException($"The workloads have not finished {FinishMicrosMax / FeatureWorkload.Second} s after the last fault.");
-        if (_features.Count == 0 || _isOver)
+        if (_features.Count == 0 || _isFinished)
             return;
         foreach (SimulatedNode node in Cluster.Nodes.Where(static node => node is { IsWorking: true, IsPaused: false }))
         {
@@ -80,43 +80,44 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             feature.Poll();
     }
 
-    public Task StopAsync(SimulatedNode node) => _replicas.GetValueOrDefault(node.Id) is { IsAlive: true } one ? one.StopAsync() : Task.CompletedTask;
+    public Task StopAsync(SimulatedNode node) =>
+        _replicas.GetValueOrDefault(node.Id) is { IsAlive: true } replica ? replica.StopAsync() : Task.CompletedTask;
 
     public async Task FinishAsync()
     {
         if (_features.Count == 0)
             return;
         _deadline = Now + FinishMicrosMax;
-        await UntilAsync(() => _actions.Count == 0, 90, () => $"Calls of {string.Join(", ", _actions.Distinct())} have not ended");
+        await WaitUntilAsync(() => _actions.Count == 0, 90, () => $"Calls of {string.Join(", ", _actions.Distinct())} have not ended");
         // A member that stays down can keep the cluster on the first format, which has no leases.
-        if (!workload.WasDistorted && Monitor.Format >= MachineFormat.Second)
+        if (!workload.HasEverDiverged && Monitor.Format >= MachineFormat.Second)
             await Task.WhenAll(_features.Values.Select(static feature => feature.FinishAsync()));
-        _isOver = true;
+        _isFinished = true;
         await Task.WhenAll(Replicas.Select(replica => TryAsync(replica, replica.StopAsync)));
-        await UntilAsync(() => Replicas.All(static replica => replica.HasStopped), 30, () => "A scheduler or worker has not stopped");
-        workload.Guard(RevokeLongLeasesAsync());
+        await WaitUntilAsync(() => Replicas.All(static replica => replica.HasStopped), 30, () => "A scheduler or worker has not stopped");
+        workload.FailRunOnError(RevokeLongLeasesAsync());
         await workload.PauseAsync(1);
         _deadline = null;
     }
 
     /// <summary>Records that an operation of a feature has taken effect.</summary>
-    public void Exercised(Feature feature)
+    public void MarkExercised(Feature feature)
     {
-        if (Environment.CurrentManagedThreadId != _thread)
+        if (Environment.CurrentManagedThreadId != _threadId)
             Cluster.Violation ??= new SimulationException($"{feature} has left the simulation's thread.");
-        Cluster.Exercised?.Invoke(feature);
+        Cluster.FeatureExercised?.Invoke(feature);
     }
 
     /// <summary>Fails the run after the current event. It does not throw, because the product catches the exceptions of handlers.</summary>
     public void Fail(string violation)
     {
-        if (!workload.WasDistorted)
+        if (!workload.HasEverDiverged)
             Cluster.Violation ??= new SimulationException(violation);
     }
 
-    public void Require(bool holds, string violation)
+    public void Require(bool condition, string violation)
     {
-        if (!holds)
+        if (!condition)
             Fail(violation);
     }
 
@@ -136,7 +137,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             return false;
         Task task = CallAsync();
         if (replica.IsAlive)
-            await KeyValueWorkload.AwaitAsync(task, replica.Node);
+            await KeyValueWorkload.WaitOrExitAsync(task, replica.Node);
         if (task.Exception?.InnerException is { } failure)
             Cluster.TraceLine?.Invoke($"{Now,10} n{replica.Node.Id} fails a call: {failure.Message}");
         bool isAborted = replica.Aborting.IsCancellationRequested;
@@ -163,9 +164,9 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     }
 
     /// <summary>Waits for a condition, and fails the run if it takes too long.</summary>
-    public async Task UntilAsync(Func<bool> condition, int secondsMax, Func<string> violation)
+    public async Task WaitUntilAsync(Func<bool> condition, int secondsMax, Func<string> violation)
     {
-        for (long end = Now + (secondsMax * FeatureWorkload.Second); !workload.WasDistorted && !condition();)
+        for (long end = Now + (secondsMax * FeatureWorkload.Second); !workload.HasEverDiverged && !condition();)
         {
             if (Now > end)
                 Fail($"{violation()} {secondsMax} s after the last fault.");
@@ -176,7 +177,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     /// <summary>Reads the newest state of any undamaged member directly, without a request. Does nothing if no such member is running.</summary>
     public void Inspect(Action<MvccReadTransaction> read)
     {
-        if (workload.SoundMembers().MaxBy(static node => node.Machine!.Applied.Index.Value)?.Machine is not KeyValueStateMachine machine)
+        if (workload.TrustedMembers().MaxBy(static node => node.Machine!.Applied.Index.Value)?.Machine is not KeyValueStateMachine machine)
             return;
         try
         {
@@ -204,7 +205,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         while (true)
         {
             List<long> leases = [];
-            Inspect(view => leases = [.. from one in LeaseRecord.ReadAll(view) where one.Record?.TimeToLive >= RevokedMillisMin select one.Id]);
+            Inspect(view => leases = [.. from entry in LeaseRecord.ReadAll(view) where entry.Record?.TimeToLive >= RevokedMillisMin select entry.Id]);
             if (Cluster.Leader is { IsWorking: true } node && new Replica(node, workload.Store(node)) is var leader)
                 await Task.WhenAll(leases.Select(lease => TryAsync(leader, async () => await leader.Store.Leases.RevokeAsync(lease))));
             await workload.PauseAsync(FeatureWorkload.Second);

@@ -35,7 +35,7 @@ internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkloa
         ["query"] => QueryAsync(replica),
         ["snapshot"] => _objects[replica].SnapshotAsync(),
         ["canary"] => DeployCanaryAsync(replica, app.Pick(replica, random)),
-        _ => throw Unknown(words),
+        _ => throw UnknownAction(words),
     };
 
     public override Task FinishAsync() => app.RetryAsync(QueryAsync);
@@ -51,7 +51,7 @@ internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkloa
         int id = ++_deposits;
         int index = await _objects[replica].ExecuteAsync<int>(new Account.Deposit(id, Fee: 0));
         _acknowledged.Add((id, index));
-        app.Exercised(Feature.Objects);
+        app.MarkExercised(Feature.Objects);
     }
 
     private async Task<Account.Entry[]> QueryAsync(Replica replica)

@@ -14,7 +14,7 @@ internal sealed class BarrierWorkload(SimulatedApplication app) : FeatureWorkloa
 
     private static readonly WaitOptions Options = new() { TimeToLive = TimeSpan.FromSeconds(2), WaitTimeout = TimeSpan.FromSeconds(6) };
 
-    private int _barriers;
+    private int _barrierCount;
 
     public static void Draw(WorkloadPlan plan)
     {
@@ -25,11 +25,11 @@ internal sealed class BarrierWorkload(SimulatedApplication app) : FeatureWorkloa
     public override async Task ActAsync(string[] words, Replica replica, SplittableRandom random)
     {
         if (words is not ["meet"])
-            throw Unknown(words);
-        (string name, int participants, long start) = ($"~barrier{++_barriers}", 2 + random.Next(2), app.Now);
+            throw UnknownAction(words);
+        (string name, int participants, long start) = ($"~barrier{++_barrierCount}", 2 + random.Next(2), app.Now);
         (int arrived, int passed) = (0, 0);
         List<Task> calls = [];
-        for (int left = Rounds * participants; left > 0; left--)
+        for (int remaining = Rounds * participants; remaining > 0; remaining--)
         {
             Replica caller = app.Pick(replica, random);
             calls.Add(app.TryAsync(caller, () => PassAsync(caller)));
@@ -42,7 +42,7 @@ internal sealed class BarrierWorkload(SimulatedApplication app) : FeatureWorkloa
         {
             arrived++;
             await caller.Store.Barriers.SignalAndWaitAsync(name, participants, Options);
-            app.Exercised(Feature.Barriers);
+            app.MarkExercised(Feature.Barriers);
             app.Require(
                 ++passed <= arrived / participants * participants,
                 $"{passed} participants have passed {name}, which needs groups of {participants}, but only {arrived} have arrived.");

@@ -23,7 +23,7 @@ internal sealed class ExpiryWorkload : FeatureWorkload
     private readonly HashSet<Replica> _readers = [];
     private readonly List<long> _unusedLeases = [];
     private long? _allDownAt;
-    private int _keys;
+    private int _keyCount;
 
     public ExpiryWorkload(SimulatedApplication app)
     {
@@ -31,7 +31,7 @@ internal sealed class ExpiryWorkload : FeatureWorkload
         app.Monitor.Recovered += incident =>
         {
             foreach (ExpiringItem item in _items.Where(item => !(item.CountsDowntimeOf(incident) && app.Monitor.MeasuresDowntime)))
-                item.Excuse(incident);
+                item.ExtendBound(incident);
         };
     }
 
@@ -42,11 +42,11 @@ internal sealed class ExpiryWorkload : FeatureWorkload
         plan.Enable();
         SplittableRandom random = plan.Random;
         // With few items, there are long periods in which only the cluster's clock is logged.
-        for (int left = random.Chance(0.3) ? 3 : 10 + random.Next(15); left > 0; left--)
+        for (int remaining = random.Chance(0.3) ? 3 : 10 + random.Next(15); remaining > 0; remaining--)
         {
-            long at = random.Chance(0.3) ? plan.DrawTime() : 1 + random.Next(plan.Scenario.RunMicros - 1);
-            long millis = 1 + random.Next(Math.Min(random.Chance(0.4) ? 8000 : 40_000, 3000 + ((plan.Scenario.RunMicros - at) / 1000)));
-            plan.Add(at, $"{(millis > 2000 && random.Chance(0.5) ? "lease" : "put")} {millis}");
+            long atMicros = random.Chance(0.3) ? plan.DrawTime() : 1 + random.Next(plan.Scenario.RunMicros - 1);
+            long millis = 1 + random.Next(Math.Min(random.Chance(0.4) ? 8000 : 40_000, 3000 + ((plan.Scenario.RunMicros - atMicros) / 1000)));
+            plan.Add(atMicros, $"{(millis > 2000 && random.Chance(0.5) ? "lease" : "put")} {millis}");
         }
         plan.Add(3 * Second, $"put {Math.Min(40_000, plan.Scenario.RunMicros / 1000)}");
         // These keys are likely to become overdue during an outage.
@@ -62,11 +62,11 @@ internal sealed class ExpiryWorkload : FeatureWorkload
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random) => words switch
     {
-        ["put", var millis] => PutAsync(replica, $"{Prefix}{++_keys}", 1000 * long.Parse(millis, CultureInfo.InvariantCulture)),
+        ["put", var millis] => PutAsync(replica, $"{Prefix}{++_keyCount}", 1000 * long.Parse(millis, CultureInfo.InvariantCulture)),
         ["lease", var millis] => LeaseAsync(replica, 1000 * long.Parse(millis, CultureInfo.InvariantCulture), random),
         ["revoke"] => RevokeAsync(replica, random),
         ["overwrite"] => OverwriteAsync(replica),
-        _ => throw Unknown(words),
+        _ => throw UnknownAction(words),
     };
 
     public override void Poll()
@@ -77,17 +77,17 @@ internal sealed class ExpiryWorkload : FeatureWorkload
         _allDownAt = areAllDown ? _app.Now : null;
         if (_items.Count + _unusedLeases.Count > 0)
             _app.Inspect(Observe);
-        if (_app.Monitor.Incident is not { } incident || !_items.Exists(item => item.CountsDowntimeOf(incident) && item.Latest < _app.Now))
+        if (_app.Monitor.Incident is not { } incident || !_items.Exists(item => item.CountsDowntimeOf(incident) && item.LatestExpiry < _app.Now))
             return;
         foreach (Replica replica in _app.Replicas.Where(_readers.Add))
-            _app.Workload.Guard(ReadAsync(replica, incident));
+            _app.Workload.FailRunOnError(ReadAsync(replica, incident));
     }
 
     public override async Task FinishAsync()
     {
         bool hasOverwritten = _unusedLeases.Count > 0;
-        await _app.UntilAsync(() => _unusedLeases.Count == 0, 90, () => $"Lease {_unusedLeases[0]} has no keys, but still exists");
-        await _app.UntilAsync(() => _items.TrueForAll(static item => item.TimeToLive >= Day), 100, () => $"{_items[^1]} has not expired");
+        await _app.WaitUntilAsync(() => _unusedLeases.Count == 0, 90, () => $"Lease {_unusedLeases[0]} has no keys, but still exists");
+        await _app.WaitUntilAsync(() => _items.TrueForAll(static item => item.TimeToLive >= Day), 100, () => $"{_items[^1]} has not expired");
         // The lease that still has the key becomes idle just after the unused one, and must survive the next removal.
         await _app.Workload.PauseAsync(hasOverwritten ? 6 * Second : 0);
     }
@@ -101,19 +101,19 @@ internal sealed class ExpiryWorkload : FeatureWorkload
 
     private async Task LeaseAsync(Replica replica, long timeToLive, SplittableRandom random)
     {
-        (long sentAt, bool hasClock, string key) = (_app.Now, HasClusterClock, $"{Prefix}{++_keys}");
+        (long sentAt, bool hasClock, string key) = (_app.Now, HasClusterClock, $"{Prefix}{++_keyCount}");
         long lease = (await replica.Store.Leases.GrantAsync(TimeSpan.FromMicroseconds(timeToLive))).Id;
         PutResult put = await replica.Store.PutAsync(key, "", new PutOptions { Lease = lease });
         ExpiringItem item = new(key, timeToLive, lease) { Revision = put.Revision, HasBound = hasClock };
         Track(item, sentAt);
-        for (int left = random.Next(3); left > 0; left--)
+        for (int remaining = random.Next(3); remaining > 0; remaining--)
         {
             await _app.Workload.PauseAsync(random.Next(Math.Min(timeToLive * 9 / 10, 6 * Second)));
             Replica renewer = _app.Pick(replica, random);
             (sentAt, item.HasBound) = (_app.Now, false);
             if (!await _app.TryAsync(renewer, async () => await renewer.Store.Leases.KeepAliveAsync(lease)))
                 return;
-            item.Renewed(sentAt, _app.Now);
+            item.RecordRenewal(sentAt, _app.Now);
             item.HasBound = hasClock;
         }
     }
@@ -122,7 +122,7 @@ internal sealed class ExpiryWorkload : FeatureWorkload
     private static async Task RevokeAsync(Replica replica, SplittableRandom random)
     {
         long lease = (await replica.Store.Leases.GrantAsync(TimeSpan.FromDays(30))).Id;
-        for (int left = 3; left > 0; left--)
+        for (int remaining = 3; remaining > 0; remaining--)
             await replica.Store.PutAsync($"{Prefix}revoked", "", new PutOptions { Lease = lease });
         await replica.DelayAsync(random.Next(random.Chance(0.5) ? 20 : 3000));
         await replica.Store.Leases.RevokeAsync(lease);
@@ -130,7 +130,7 @@ internal sealed class ExpiryWorkload : FeatureWorkload
 
     private async Task OverwriteAsync(Replica replica)
     {
-        (string key, bool hasClock) = ($"{Prefix}{++_keys}", HasClusterClock);
+        (string key, bool hasClock) = ($"{Prefix}{++_keyCount}", HasClusterClock);
         await replica.Store.PutAsync(key, "", new PutOptions { TimeToLive = TimeSpan.FromMicroseconds(Day) });
         KeyValue? first = await replica.Store.GetAsync(key);
         await PutAsync(replica, key, 2 * Day);
@@ -140,26 +140,26 @@ internal sealed class ExpiryWorkload : FeatureWorkload
 
     private void Track(ExpiringItem item, long sentAt)
     {
-        item.Renewed(sentAt, _app.Now);
+        item.RecordRenewal(sentAt, _app.Now);
         _items.Add(item);
     }
 
     private void Observe(MvccReadTransaction view)
     {
-        ClusterMonitor monitor = _app.Monitor;
+        FaultMonitor monitor = _app.Monitor;
         _unusedLeases.RemoveAll(lease => view.GetBlob(BlobNames.Lease(lease)) is null);
         foreach (ExpiringItem item in _items.Where(item => view.Revision >= item.Revision).ToArray())
         {
             if (view.Get(KeyRange.Bytes(item.Key)) is null)
             {
                 _items.Remove(item);
-                _app.Exercised(Feature.Expiry);
-                if (_app.Now < item.Earliest && monitor.ClockRatesAgree && (item.Lease != 0 || monitor.MeasuresDowntime))
-                    _app.Fail($"{item} expired {(item.Earliest - _app.Now) / 1000} ms early.");
+                _app.MarkExercised(Feature.Expiry);
+                if (_app.Now < item.EarliestExpiry && monitor.ClockRatesAgree && (item.Lease != 0 || monitor.MeasuresDowntime))
+                    _app.Fail($"{item} expired {(item.EarliestExpiry - _app.Now) / 1000} ms early.");
             }
-            else if (_app.Now > item.Latest && monitor is { Incident: null, ClockRatesAgree: true })
+            else if (_app.Now > item.LatestExpiry && monitor is { Incident: null, ClockRatesAgree: true })
             {
-                _app.Fail($"{item} is still there {(_app.Now - item.Latest) / 1000} ms after its bound.");
+                _app.Fail($"{item} is still there {(_app.Now - item.LatestExpiry) / 1000} ms after its bound.");
             }
         }
     }
@@ -167,7 +167,7 @@ internal sealed class ExpiryWorkload : FeatureWorkload
     // With a wrong clock among the first members that return, the downtime counts only when the others have returned too.
     private async Task ReadAsync(Replica replica, Incident incident)
     {
-        ExpiringItem[] overdue = [.. _items.Where(item => item.Latest < _app.Now)];
+        ExpiringItem[] overdue = [.. _items.Where(item => item.LatestExpiry < _app.Now)];
         await _app.TryAsync(replica, async () =>
         {
             RangeResult found = await replica.Store.RangeAsync(KeyRange.Prefix(Prefix));

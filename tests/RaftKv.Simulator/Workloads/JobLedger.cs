@@ -19,7 +19,7 @@ internal sealed class JobLedger(SimulatedApplication app)
     /// <summary>Ranges of revisions in which the job was paused.</summary>
     public List<(long From, long To)> Pauses { get; } = [];
 
-    public static DateTimeOffset DueTimeOf(KeyValue done) => DateTimeOffset.Parse(done.KeyText[Prefix.Length..], CultureInfo.InvariantCulture);
+    public static DateTimeOffset DueTimeOf(KeyValue write) => DateTimeOffset.Parse(write.KeyText[Prefix.Length..], CultureInfo.InvariantCulture);
 
     public void Start(Attempt attempt)
     {
@@ -34,14 +34,14 @@ internal sealed class JobLedger(SimulatedApplication app)
     /// <param name="committed">The keys that the runs have written, each with its attempt's fencing token.</param>
     public void Check(IReadOnlyList<KeyValue> committed)
     {
-        Dictionary<DateTimeOffset, KeyValue> done = committed.ToDictionary(DueTimeOf);
+        Dictionary<DateTimeOffset, KeyValue> writesByDueTime = committed.ToDictionary(DueTimeOf);
         long newest = committed.Max(static write => write.ModRevision);
-        app.Require(Triggers.All(done.ContainsKey), "A requested run was never committed.");
+        app.Require(Triggers.All(writesByDueTime.ContainsKey), "A requested run was never committed.");
         foreach ((long from, long to) in Pauses)
             app.Require(!_attempts.Exists(attempt => attempt.Token > from && attempt.Token <= to), $"A run started in the pause of revision {from}.");
         foreach (IGrouping<DateTimeOffset, Attempt> due in _attempts.GroupBy(static attempt => attempt.Due))
         {
-            if (!done.Remove(due.Key, out KeyValue? write))
+            if (!writesByDueTime.Remove(due.Key, out KeyValue? write))
             {
                 // The job is still running, so the attempts after the last commit may be unfinished.
                 app.Require(due.All(attempt => attempt.Token > newest), $"The run for {due.Key:O} was started, and never committed.");
@@ -53,18 +53,18 @@ internal sealed class JobLedger(SimulatedApplication app)
             app.Require(!Canceled.Contains(last.Token), $"{due.Key:O} was completed by a canceled attempt.");
             app.Require(last.HasReturned, $"{due.Key:O} was completed by an attempt that did not finish.");
         }
-        app.Require(done.Count == 0, "Writes were committed without a run.");
+        app.Require(writesByDueTime.Count == 0, "Writes were committed without a run.");
     }
 
     /// <param name="Due">Its due time.</param>
     /// <param name="Token">Its fencing token.</param>
-    /// <param name="IsEntitled">Whether its process runs and has not been told to stop.</param>
-    internal sealed record Attempt(DateTimeOffset Due, long Token, Func<bool> IsEntitled)
+    /// <param name="MayRun">Whether its process runs and has not been told to stop.</param>
+    internal sealed record Attempt(DateTimeOffset Due, long Token, Func<bool> MayRun)
     {
         public bool HasEnded { get; set; }
 
         public bool HasReturned { get; set; }
 
-        public bool IsActive => !HasEnded && IsEntitled();
+        public bool IsActive => !HasEnded && MayRun();
     }
 }

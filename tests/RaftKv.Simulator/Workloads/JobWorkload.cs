@@ -20,7 +20,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     private const string Name = "report";
 
     // A replica that is alone trusts its own clock after five seconds.
-    private const long AloneMicrosMax = 4 * Second;
+    private const long SoleReplicaMicrosMax = 4 * Second;
 
     private static readonly KeyRange Registrations = KeyRange.Prefix($"{JobKeys.Root}{Name}/replicas/");
 
@@ -28,13 +28,13 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(2);
     private static readonly ScheduleDefinition[] Schedules = [new() { Interval = Period }, new() { Cron = "1/2 * * * * *", TimeZone = "UTC" }];
 
-    private readonly MissedRuns _missed = Enum.Parse<MissedRuns>(settings[0]);
+    private readonly MissedRuns _missedRuns = Enum.Parse<MissedRuns>(settings[0]);
     private readonly TimeSpan? _timeout = settings is [_, "timeout"] ? TimeSpan.FromSeconds(4) : null;
     private readonly SplittableRandom _random = app.Cluster.Random.Fork("jobs");
     private readonly JobLedger _ledger = new(app);
     private readonly List<(Replica Replica, JobScheduler Scheduler, CancellationTokenSource Stop)> _schedulers = [];
-    private (long Registration, long Since)? _alone;
-    private int _schedule;
+    private (long Registration, long Since)? _soleReplica;
+    private int _scheduleIndex;
     private int _runsOnTime;
     private bool _hasPeers;
     private bool _mayFollowWrongClock;
@@ -43,9 +43,10 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     public static void Draw(WorkloadPlan plan)
     {
         // A replica that is left alone with a clock that is wrong by days would run every due time of those days.
-        bool isFarOff = plan.Scenario.Steps.Any(static step =>
+        bool hasLargeClockError = plan.Scenario.Steps.Any(static step =>
             step.Words.Split(' ') is ["wallclock", _, var error] && Math.Abs(long.Parse(error, CultureInfo.InvariantCulture)) > 100 * Second);
-        plan.Enable($"{(isFarOff || plan.Random.Chance(0.4) ? MissedRuns.RunOnce : MissedRuns.RunAll)}{(plan.Random.Chance(0.3) ? " timeout" : "")}");
+        MissedRuns missedRuns = hasLargeClockError || plan.Random.Chance(0.4) ? MissedRuns.RunOnce : MissedRuns.RunAll;
+        plan.Enable($"{missedRuns}{(plan.Random.Chance(0.3) ? " timeout" : "")}");
         plan.Repeat(plan.Random.Chance(0.3) ? 1 : 0, "reschedule");
         foreach (string operation in (string[])["pause", "cancel", "trigger"])
             plan.Repeat(plan.Random.Chance(0.5) ? 1 + plan.Random.Next(5) : 0, operation);
@@ -53,9 +54,9 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
 
     public override void Start(Replica replica)
     {
-        if (!JobSchedule.TryCreate(Schedules[_schedule], out JobSchedule? schedule, out string? error))
+        if (!JobSchedule.TryCreate(Schedules[_scheduleIndex], out JobSchedule? schedule, out string? error))
             throw new SimulationException($"{error}");
-        JobDefinition job = new(Name, schedule, _missed, _timeout);
+        JobDefinition job = new(Name, schedule, _missedRuns, _timeout);
         JobScheduler scheduler = new(
             replica.Store, job, $"{replica.Node.Id}", (run, cancel) => RunAsync(replica, run, cancel), replica.Time, new ServiceLogger(app, replica));
         CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(replica.Stopping);
@@ -76,27 +77,27 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
                 return operations.RunNowAsync(Name, default);
             case ["reschedule"]:
                 // Processes that start from now on have the other schedule.
-                _schedule = 1;
+                _scheduleIndex = 1;
                 return Task.CompletedTask;
             default:
-                throw Unknown(words);
+                throw UnknownAction(words);
         }
     }
 
     public override void Poll()
     {
-        _schedulers.RemoveAll(static one => !one.Replica.IsAlive || one.Stop.IsCancellationRequested);
-        _ledger.Triggers.UnionWith(_schedulers.Select(static one => one.Scheduler.Snapshot?.Trigger).OfType<DateTimeOffset>());
+        _schedulers.RemoveAll(static entry => !entry.Replica.IsAlive || entry.Stop.IsCancellationRequested);
+        _ledger.Triggers.UnionWith(_schedulers.Select(static entry => entry.Scheduler.Snapshot?.Trigger).OfType<DateTimeOffset>());
         app.Inspect(view =>
         {
             long[] registered = [.. view.Range(new RangeQuery { Key = Registrations.Start, RangeEnd = Registrations.End!.Value })
                 .Items.Select(static pair => pair.CreateRevision)];
-            _alone = registered is not [var only] ? null : _alone?.Registration == only ? _alone : (only, app.Now);
-            _hasPeers |= registered.Length >= 3 && _schedulers.Count >= 3 && _schedulers.TrueForAll(one => one.Scheduler.State?.HasPeers == true);
-            _hasPeers &= !(app.Now - _alone?.Since > AloneMicrosMax);
+            _soleReplica = registered is not [var single] ? null : _soleReplica?.Registration == single ? _soleReplica : (single, app.Now);
+            _hasPeers |= registered.Length >= 3 && _schedulers.Count >= 3 && _schedulers.TrueForAll(entry => entry.Scheduler.State?.HasPeers == true);
+            _hasPeers &= !(app.Now - _soleReplica?.Since > SoleReplicaMicrosMax);
         });
-        int wrong = Math.Max(app.Monitor.JumpedClocks, app.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0));
-        _mayFollowWrongClock |= wrong > (_hasPeers && app.Monitor.ClockRatesAgree ? 1 : 0);
+        int wrongClocks = Math.Max(app.Monitor.JumpedClocks, app.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0));
+        _mayFollowWrongClock |= wrongClocks > (_hasPeers && app.Monitor.ClockRatesAgree ? 1 : 0);
     }
 
     public override async Task FinishAsync()
@@ -106,16 +107,19 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
         await app.RetryAsync(static leader => new JobOperations(leader.Store, leader.Time).ResumeAsync(Name, default));
         // A crashed replica's registration takes ten seconds to expire, and a new leader may extend it. Runs that were completed early are not
         // repeated, so the job may also rest until the correct time has passed them.
-        await app.UntilAsync(
-            () => _runsOnTime >= 2 && _schedulers.TrueForAll(one => one.Scheduler.Problem is null || !IsSound(one.Replica)),
+        await app.WaitUntilAsync(
+            () => _runsOnTime >= 2 && _schedulers.TrueForAll(entry => entry.Scheduler.Problem is null || !IsUndamaged(entry.Replica)),
             _mayFollowWrongClock ? 165 : 45,
             () => $"The job does not run on time by its newest schedule ({_schedulers.FirstOrDefault().Scheduler?.State})");
         IReadOnlyList<KeyValue> committed = await app.ReadAsync(JobLedger.Prefix);
         _ledger.Check(committed);
         DateTimeOffset[] times = [.. committed.Select(JobLedger.DueTimeOf).Where(IsScheduled)];
         // A change of the schedule shifts the due times by a second, and during a rollout it can change back.
-        if (_missed == MissedRuns.RunAll && !_mayFollowWrongClock)
-            app.Require(times.Zip(times.Skip(1)).All(pair => pair.Second - pair.First <= Period * (1 + _schedule)), "A missed due time was skipped.");
+        if (_missedRuns == MissedRuns.RunAll && !_mayFollowWrongClock)
+        {
+            app.Require(
+                times.Zip(times.Skip(1)).All(pair => pair.Second - pair.First <= Period * (1 + _scheduleIndex)), "A missed due time was skipped.");
+        }
     }
 
     // The due time of an extra run is a reading of the operator's clock, in microseconds.
@@ -144,11 +148,11 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
         }
     }
 
-    private bool IsSound(Replica replica) => app.Workload.SoundMembers().Contains(replica.Node);
+    private bool IsUndamaged(Replica replica) => app.Workload.TrustedMembers().Contains(replica.Node);
 
     private async Task CompleteRolloutAsync()
     {
-        while (_schedulers.Find(one => one.Scheduler.Job.Schedule.Definition != Schedules[_schedule]) is ({ } replica, _, var stop))
+        while (_schedulers.Find(entry => entry.Scheduler.Job.Schedule.Definition != Schedules[_scheduleIndex]) is ({ } replica, _, var stop))
         {
             stop.Cancel();
             await app.Workload.PauseAsync(Second / 2);
@@ -161,7 +165,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     {
         JobLedger.Attempt attempt = new(run.DueTime, run.FencingToken, () => replica.IsRunning && !cancel.IsCancellationRequested);
         DateTimeOffset now = replica.Time.GetUtcNow().AddMicroseconds(-replica.Node.Conditions.WallClockErrorMicros);
-        DateTimeOffset slowest = app.Replicas.Append(replica).Min(static one => one.Time.GetUtcNow());
+        DateTimeOffset slowest = app.Replicas.Append(replica).Min(static entry => entry.Time.GetUtcNow());
         bool isScheduled = IsScheduled(run.DueTime);
         app.Require(_mayFollowWrongClock || run.DueTime <= now || !isScheduled, $"The run for {run.DueTime:O} starts early, at {now:O}.");
         _ledger.Start(attempt);
@@ -179,8 +183,8 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
             if (!_isFinishing && _random.Chance(0.1))
                 throw new IOException("The job fails.");
             attempt.HasReturned = true;
-            _runsOnTime += _isFinishing && isScheduled && slowest - run.DueTime < Period / 4 && run.DueTime.Second % 2 == _schedule ? 1 : 0;
-            app.Exercised(Feature.Jobs);
+            _runsOnTime += _isFinishing && isScheduled && slowest - run.DueTime < Period / 4 && run.DueTime.Second % 2 == _scheduleIndex ? 1 : 0;
+            app.MarkExercised(Feature.Jobs);
         }
         finally
         {

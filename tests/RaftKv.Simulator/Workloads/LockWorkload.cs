@@ -27,7 +27,7 @@ internal sealed class LockWorkload(SimulatedApplication app) : FeatureWorkload
     public static void Draw(WorkloadPlan plan)
     {
         plan.Enable();
-        plan.Repeat(plan.Random.Chance(0.25) ? 1 : 0, $"burst {Admission.AdmittedMax + 8}");
+        plan.Repeat(plan.Random.Chance(0.25) ? 1 : 0, $"burst {WaiterAdmission.AdmittedMax + 8}");
         plan.Repeat(1 + plan.Random.Next(3), "burst 4");
         plan.Repeat(plan.Random.Next(2), "revoke");
     }
@@ -36,10 +36,10 @@ internal sealed class LockWorkload(SimulatedApplication app) : FeatureWorkload
     {
         ["burst", var callers] => BurstAsync(replica, int.Parse(callers, CultureInfo.InvariantCulture), random),
         ["revoke"] => Task.WhenAll(
-            HoldAsync(replica, isShared: false, held => RevokeNextAsync(replica, held)),
-            HoldAsync(replica, random.Chance(0.3)),
-            HoldAsync(app.Pick(replica, random), isShared: false)),
-        _ => throw Unknown(words),
+            UseLockAsync(replica, isShared: false, handle => RevokeNextAsync(replica, handle)),
+            UseLockAsync(replica, random.Chance(0.3)),
+            UseLockAsync(app.Pick(replica, random), isShared: false)),
+        _ => throw UnknownAction(words),
     };
 
     public override Task FinishAsync()
@@ -57,13 +57,13 @@ internal sealed class LockWorkload(SimulatedApplication app) : FeatureWorkload
     {
         (long start, double sharedChance) = (app.Now, random.Chance(0.3) ? 0.8 : 0.2);
         bool[] modes = [.. Enumerable.Range(0, callers).Select(_ => random.Chance(sharedChance))];
-        List<Task<long?>> calls = [.. modes.Select(isShared => HoldAsync(replica, isShared))];
+        List<Task<long?>> calls = [.. modes.Select(isShared => UseLockAsync(replica, isShared))];
         for (int i = 0; i < 2; i++)
         {
             await replica.DelayAsync(random.Next(10));
             // The application's own keys under the lock's name are not waiters.
             await app.TryAsync(replica, async () => await replica.Store.PutAsync($"{Name}/record{app.Now}", ""));
-            calls.Add(HoldAsync(app.Pick(replica, random), random.Chance(sharedChance)));
+            calls.Add(UseLockAsync(app.Pick(replica, random), random.Chance(sharedChance)));
         }
         long?[] tokens = await Task.WhenAll(calls);
         if (!app.MustServeSince(start) || _revokedLeases.Count > 0)
@@ -74,43 +74,46 @@ internal sealed class LockWorkload(SimulatedApplication app) : FeatureWorkload
     }
 
     // Returns the fencing token, or null if a call failed.
-    private async Task<long?> HoldAsync(Replica replica, bool isShared, Func<LockHandle, Task>? work = null)
+    private async Task<long?> UseLockAsync(Replica replica, bool isShared, Func<LockHandle, Task>? work = null)
     {
         long? token = null;
         await app.TryAsync(replica, async () =>
         {
             LockOptions options = new() { Shared = isShared, TimeToLive = TimeToLive, WaitTimeout = Timeout.InfiniteTimeSpan };
-            await using LockHandle held = await replica.Store.Locks.AcquireAsync(Name, options, replica.Aborting);
-            Enter(replica, held);
-            await (work?.Invoke(held) ?? Task.CompletedTask);
-            TransactionResult written = await held.TransactAsync(Transaction.Always(Operation.Put("~guarded", "")));
-            _writes.Add((isShared, held.FencingToken, written.Revision));
-            token = held.FencingToken;
+            await using LockHandle handle = await replica.Store.Locks.AcquireAsync(Name, options, replica.Aborting);
+            RecordHolder(replica, handle);
+            await (work?.Invoke(handle) ?? Task.CompletedTask);
+            TransactionResult written = await handle.TransactAsync(Transaction.Always(Operation.Put("~guarded", "")));
+            _writes.Add((isShared, handle.FencingToken, written.Revision));
+            token = handle.FencingToken;
         });
         return token;
     }
 
-    private void Enter(Replica replica, LockHandle held)
+    private void RecordHolder(Replica replica, LockHandle handle)
     {
-        app.Exercised(Feature.Locks);
-        app.Require(!_deletedTokens.Contains(held.FencingToken), $"The waiter with token {held.FencingToken} holds the lock without a key.");
-        _holders.Add((replica, held));
+        app.MarkExercised(Feature.Locks);
+        app.Require(!_deletedTokens.Contains(handle.FencingToken), $"The waiter with token {handle.FencingToken} holds the lock without a key.");
+        _holders.Add((replica, handle));
         // A holder whose lease is revoked is notified only after the next holder has the lock.
-        _holders.RemoveAll(one => !one.Replica.IsAlive || !one.Handle.IsHeld || _revokedLeases.Contains(one.Handle.WaitEntry.Lease.Id));
-        if (app.Monitor.ClockRatesAgree && _holders.Count > 1 && _holders.Exists(static one => !one.Handle.IsShared))
-            app.Fail($"The callers with tokens {string.Join(", ", _holders.Select(static one => one.Handle.FencingToken))} hold the lock together.");
+        _holders.RemoveAll(holder => !holder.Replica.IsAlive || !holder.Handle.IsHeld || _revokedLeases.Contains(holder.Handle.WaitEntry.Lease.Id));
+        if (app.Monitor.ClockRatesAgree && _holders.Count > 1 && _holders.Exists(static holder => !holder.Handle.IsShared))
+        {
+            app.Fail(
+                $"The callers with tokens {string.Join(", ", _holders.Select(static holder => holder.Handle.FencingToken))} hold the lock together.");
+        }
     }
 
-    private async Task RevokeNextAsync(Replica replica, LockHandle held)
+    private async Task RevokeNextAsync(Replica replica, LockHandle handle)
     {
         await replica.DelayAsync(50);
-        RangeOptions later = new() { SortBy = SortBy.CreateRevision, CreateRevisionMin = held.FencingToken + 1 };
-        if ((await replica.Store.RangeAsync(KeyRange.Prefix($"{Name}/"), later)).Items.FirstOrDefault(ContenderKey.Is) is not { } next)
+        RangeOptions newerKeys = new() { SortBy = SortBy.CreateRevision, CreateRevisionMin = handle.FencingToken + 1 };
+        if ((await replica.Store.RangeAsync(KeyRange.Prefix($"{Name}/"), newerKeys)).Items.FirstOrDefault(ContenderKey.Matches) is not { } next)
             return;
         _revokedLeases.Add(next.Lease);
         await replica.Store.Leases.RevokeAsync(next.Lease);
         // If this holder's key still exists, the waiter's key was never the oldest.
-        await held.TransactAsync(Transaction.Always(Operation.Put("~guarded", "")));
+        await handle.TransactAsync(Transaction.Always(Operation.Put("~guarded", "")));
         _deletedTokens.Add(next.CreateRevision);
     }
 }

@@ -11,13 +11,13 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     public const string Queue = "~queue";
 
     /// <summary>A producer writes this prefix and the item's number in the transaction that enqueues the item.</summary>
-    public const string Sent = "~queue-sent/";
+    public const string SentPrefix = "~queue-sent/";
 
     /// <summary>A handler writes this prefix, the item's number and its fencing token together with the completion.</summary>
-    public const string Done = "~queue-done/";
+    public const string DonePrefix = "~queue-done/";
 
     /// <summary>A delay that outlasts the run.</summary>
-    public static readonly TimeSpan Parked = TimeSpan.FromDays(1000);
+    public static readonly TimeSpan ParkedDelay = TimeSpan.FromDays(1000);
 
     private static readonly QueueKeys Keys = new(Queue);
 
@@ -27,7 +27,7 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     public List<(long From, long To)> Pauses { get; } = [];
 
     /// <summary>Whether a date means the same on all replicas. QueueDelayTests covers a minority of wrong clocks.</summary>
-    public bool AreClocksRight => app.Monitor is { JumpedClocks: 0, ClockRatesAgree: true }
+    public bool AreClocksCorrect => app.Monitor is { JumpedClocks: 0, ClockRatesAgree: true }
         && app.Cluster.Nodes.All(static node => node.Conditions.WallClockErrorMicros == 0);
 
     public Item Add(TimeSpan delay, int failures)
@@ -38,11 +38,11 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
 
     public Item Find(string number) => Items[int.Parse(number, CultureInfo.InvariantCulture)];
 
-    public void Deliver(QueueDelivery<int> delivery)
+    public void RecordDelivery(QueueDelivery<int> delivery)
     {
         Item item = Items[delivery.Value];
         app.Require(delivery.Id == item.Id, $"Item {item.Number} has changed its ID.");
-        bool mayBeEarly = item.IsRetriedNow || (item.HasDate && !AreClocksRight);
+        bool mayBeEarly = item.IsRetriedNow || (item.HasDate && !AreClocksCorrect);
         app.Require(mayBeEarly || HasPassed(item.SentMicros, item.Delay), $"Item {item.Number} is delivered before its delay has passed.");
         // A reason proves that the previous attempt has given the item back, and has not merely lost it.
         if (!item.IsRetriedNow && long.TryParse(delivery.PreviousReason?.Split(' ')[^1], CultureInfo.InvariantCulture, out long failedAt))
@@ -54,36 +54,36 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     }
 
     /// <summary>Whether only dead letters and parked items are left.</summary>
-    public bool IsDrained(IReadOnlyList<KeyValue> stored) => Under(stored, Keys.Items.Text("")).All(pair =>
-        (Find(pair.ValueText).Delay == Parked && Under(stored, Keys.Claims.Text(Keys.Items.IdOf(pair))).Any(IsFirstDelay))
-        || Under(stored, Keys.DeadLetters.Text(Keys.Items.IdOf(pair))).Any());
+    public bool IsDrained(IReadOnlyList<KeyValue> stored) => WithPrefix(stored, Keys.Items.KeyText("")).All(pair =>
+        (Find(pair.ValueText).Delay == ParkedDelay && WithPrefix(stored, Keys.Claims.KeyText(Keys.Items.IdOf(pair))).Any(IsFirstDelay))
+        || WithPrefix(stored, Keys.DeadLetters.KeyText(Keys.Items.IdOf(pair))).Any());
 
     /// <summary>Every item that was enqueued must be completed once, be canceled, or still be in the drained queue.</summary>
     public void Check(IReadOnlyList<KeyValue> stored)
     {
         foreach (Item item in Items)
         {
-            bool isSent = Under(stored, $"{Sent}{item.Number}/").Any();
-            int completions = Under(stored, $"{Done}{item.Number}/").Count();
-            int left = Under(stored, Keys.Items.Text("")).Count(pair => pair.ValueText == $"{item.Number}");
+            bool isSent = WithPrefix(stored, $"{SentPrefix}{item.Number}/").Any();
+            int completions = WithPrefix(stored, $"{DonePrefix}{item.Number}/").Count();
+            int queued = WithPrefix(stored, Keys.Items.KeyText("")).Count(pair => pair.ValueText == $"{item.Number}");
             app.Require(isSent || !item.IsAcknowledged, $"The acknowledged transaction of item {item.Number} is lost.");
             app.Require(
                 !item.Attempts.Keys.Any(token => Pauses.Any(pause => token > pause.From && token <= pause.To)),
                 $"Item {item.Number} was taken while the queue was paused.");
             app.Require(
-                completions + left == (isSent && !item.IsCanceled ? 1 : 0) || (item.OpenCancellations > 0 && completions + left == 0),
-                $"Item {item.Number} (enqueued: {isSent}, canceled: {item.IsCanceled}) has {completions} completions, and is queued {left} times.");
+                completions + queued == (isSent && !item.IsCanceled ? 1 : 0) || (item.PendingCancellations > 0 && completions + queued == 0),
+                $"Item {item.Number} (enqueued: {isSent}, canceled: {item.IsCanceled}) has {completions} completions, and is queued {queued} times.");
         }
-        app.Require(!Under(stored, Keys.Attempts.Text("")).Any(), "An attempt record has outlived its item.");
+        app.Require(!WithPrefix(stored, Keys.Attempts.KeyText("")).Any(), "An attempt record has outlived its item.");
     }
 
-    private static IEnumerable<KeyValue> Under(IReadOnlyList<KeyValue> stored, string prefix) =>
+    private static IEnumerable<KeyValue> WithPrefix(IReadOnlyList<KeyValue> stored, string prefix) =>
         stored.Where(pair => pair.KeyText.StartsWith(prefix, StringComparison.Ordinal));
 
-    private static bool IsFirstDelay(KeyValue claim) => ClaimRecord.Read(claim) is var record && record.Until - record.Since == Parked;
+    private static bool IsFirstDelay(KeyValue claim) => ClaimRecord.Read(claim) is var record && record.Until - record.Since == ParkedDelay;
 
     private bool HasPassed(long sinceMicros, TimeSpan delay) => app.Monitor is not { ClockRatesAgree: true, MeasuresDowntime: true }
-        || app.Now - sinceMicros >= delay.TotalMicroseconds * (1 - ClusterMonitor.Drift);
+        || app.Now - sinceMicros >= delay.TotalMicroseconds * (1 - FaultMonitor.DriftMax);
 
     /// <param name="Number">Its value in the queue.</param>
     /// <param name="SentMicros">When its producer began to enqueue it.</param>
@@ -108,6 +108,6 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
         public bool IsCanceled { get; set; }
 
         /// <summary>The cancellations whose outcome is unknown.</summary>
-        public int OpenCancellations { get; set; }
+        public int PendingCancellations { get; set; }
     }
 }

@@ -17,8 +17,8 @@ namespace RaftKv.Simulator.Workloads;
 /// </summary>
 internal sealed class QueueWorkload : FeatureWorkload
 {
-    private static readonly JsonTypeInfo<int> Number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
-    private static readonly KeyRange Paused = new QueueKeys(Queue).Paused;
+    private static readonly JsonTypeInfo<int> IntType = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly KeyRange PauseKey = new QueueKeys(Queue).Paused;
 
     private readonly SimulatedApplication _app;
     private readonly SplittableRandom _random;
@@ -52,32 +52,32 @@ internal sealed class QueueWorkload : FeatureWorkload
     }
 
     public override void Start(Replica replica) => replica.Services.Add(
-        new QueueWorker<int>(replica.Store, Queue, Number, _options, (item, _) => HandleAsync(replica, item), new ServiceLogger(_app, replica))
+        new QueueWorker<int>(replica.Store, Queue, IntType, _options, (item, _) => HandleAsync(replica, item), new ServiceLogger(_app, replica))
             .RunAsync(replica.Stopping, replica.Aborting));
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random) => words switch
     {
         // Items that never become due fill the first page of claims, so that a new consumer has to read further pages.
-        ["park"] => Task.WhenAll(Enumerable.Range(0, 20).Select(_ => EnqueueAsync(replica.Store, Parked, random))),
+        ["park"] => Task.WhenAll(Enumerable.Range(0, 20).Select(_ => EnqueueAsync(replica.Store, ParkedDelay, random))),
         ["enqueue"] => EnqueueAsync(replica.Store, TimeSpan.FromMilliseconds(random.Chance(0.3) ? 1 + random.Next(2000) : 0), random),
         ["requeue"] => RequeueAsync(replica.Store),
         ["burst"] => Task.WhenAll(Enumerable.Range(0, 8).Select(_ => EnqueueAsync(replica.Store, TimeSpan.Zero, random))),
         ["pause"] => PauseAsync(replica, random),
         ["cancel"] => ChangeListedAsync(replica.Store, random, item => CancelAsync(replica.Store, item, inTransaction: random.Chance(0.5))),
         ["retry"] => ChangeListedAsync(replica.Store, random, item => RetryNowAsync(replica.Store, item)),
-        _ => throw Unknown(words),
+        _ => throw UnknownAction(words),
     };
 
     public override async Task FinishAsync()
     {
         // By wrong clocks, a date may be far away.
-        foreach (Item item in _ledger.Items.Where(item => item is { HasDate: true, Id: not null } && !_ledger.AreClocksRight).ToList())
+        foreach (Item item in _ledger.Items.Where(item => item is { HasDate: true, Id: not null } && !_ledger.AreClocksCorrect).ToList())
             await _app.RetryAsync(leader => CancelAsync(leader.Store, item, inTransaction: false));
         IReadOnlyList<KeyValue> stored;
         for (long end = _app.Now + (60 * Second); !_ledger.IsDrained(stored = await _app.ReadAsync(Queue));)
         {
             _app.Require(_app.Now < end, "The queue is not drained a minute after the last fault.");
-            if (stored.Any(static pair => Paused.Contains(pair.Key.Span)))
+            if (stored.Any(static pair => PauseKey.Contains(pair.Key.Span)))
                 await _app.RetryAsync(static leader => leader.Store.Queues.ResumeAsync(Queue).AsTask());
             await _app.Workload.PauseAsync(Second / 2);
         }
@@ -91,12 +91,12 @@ internal sealed class QueueWorkload : FeatureWorkload
 
     private static async Task CancelAsync(KeyValueStore store, Item item, bool inTransaction)
     {
-        item.OpenCancellations++;
+        item.PendingCancellations++;
         bool isCanceled = inTransaction
             ? await store.TransactAsync(transaction => store.Queues.CancelAsync(transaction, Queue, item.Id!).AsTask())
             : await store.Queues.CancelAsync(Queue, item.Id!);
         item.IsCanceled |= isCanceled;
-        item.OpenCancellations--;
+        item.PendingCancellations--;
     }
 
     private static async Task RetryNowAsync(KeyValueStore store, Item item)
@@ -118,7 +118,7 @@ internal sealed class QueueWorkload : FeatureWorkload
     {
         await replica.Store.Queues.PauseAsync(Queue);
         await replica.DelayAsync(1 + random.Next(2000));
-        if (await replica.Store.RangeAsync(Paused) is { Items: [var pause] } read)
+        if (await replica.Store.RangeAsync(PauseKey) is { Items: [var pause] } read)
             _ledger.Pauses.Add((pause.CreateRevision, read.Revision));
         await replica.Store.Queues.ResumeAsync(Queue);
     }
@@ -126,19 +126,19 @@ internal sealed class QueueWorkload : FeatureWorkload
     private async Task EnqueueAsync(KeyValueStore store, TimeSpan delay, SplittableRandom random)
     {
         Item item = _ledger.Add(delay, failures: random.Chance(0.5) ? 0 : random.Next(5));
-        item.HasDate = delay != Parked && random.Chance(delay > TimeSpan.Zero ? 0.4 : 0.05);
+        item.HasDate = delay != ParkedDelay && random.Chance(delay > TimeSpan.Zero ? 0.4 : 0.05);
         QueueDueTime due = item.HasDate ? store.Time.GetUtcNow() + delay : delay;
         if (random.Chance(0.5))
         {
-            (item.Id, Operation enqueue) = await store.Queues.PrepareScheduleAsync(Queue, item.Number, Number, due);
-            await store.TransactAsync(Transaction.Always(enqueue, Operation.Put($"{Sent}{item.Number}/", "")));
+            (item.Id, Operation enqueue) = await store.Queues.PrepareScheduleAsync(Queue, item.Number, IntType, due);
+            await store.TransactAsync(Transaction.Always(enqueue, Operation.Put($"{SentPrefix}{item.Number}/", "")));
         }
         else
         {
             await store.TransactAsync(async transaction =>
             {
-                transaction.Put($"{Sent}{item.Number}/", "");
-                item.Id = await store.Queues.ScheduleAsync(transaction, Queue, item.Number, Number, due);
+                transaction.Put($"{SentPrefix}{item.Number}/", "");
+                item.Id = await store.Queues.ScheduleAsync(transaction, Queue, item.Number, IntType, due);
             });
         }
         item.IsAcknowledged = true;
@@ -156,11 +156,11 @@ internal sealed class QueueWorkload : FeatureWorkload
     // The handler ignores its token, so that it also returns after it has lost its item.
     private async Task HandleAsync(Replica replica, QueueDelivery<int> delivery)
     {
-        _ledger.Deliver(delivery);
-        _app.Exercised(Feature.Queues);
+        _ledger.RecordDelivery(delivery);
+        _app.MarkExercised(Feature.Queues);
         Item item = _ledger.Items[delivery.Value];
         bool fails = item.Attempts.Count <= item.Failures;
-        delivery.CommitOnCompletion(Transaction.Always(Operation.Put($"{Done}{item.Number}/{delivery.FencingToken}", "")));
+        delivery.CommitOnCompletion(Transaction.Always(Operation.Put($"{DonePrefix}{item.Number}/{delivery.FencingToken}", "")));
         await replica.DelayAsync(1 + _random.Next(_random.Chance(0.4) ? 1500 : 50));
         if (fails)
             throw new IOException($"It failed at {_app.Now}");

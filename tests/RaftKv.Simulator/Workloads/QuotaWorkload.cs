@@ -34,11 +34,11 @@ internal sealed class QuotaWorkload : FeatureWorkload
         if (plan.Scenario.DemandsProgress)
             return;
         plan.Enable();
-        (bool fills, long at) = (plan.Random.Chance(0.75), plan.DrawTime());
-        plan.Add(at, fills ? "fill" : "overwrite");
+        (bool fills, long atMicros) = (plan.Random.Chance(0.75), plan.DrawTime());
+        plan.Add(atMicros, fills ? "fill" : "overwrite");
         // The store is full only briefly, so an erasure at a random time would seldom meet that.
         if (plan.Random.Chance(0.4))
-            plan.AddKeyValue(Math.Min(at + plan.Random.Next(Second), plan.Scenario.RunMicros - 1), "erase");
+            plan.AddKeyValue(Math.Min(atMicros + plan.Random.Next(Second), plan.Scenario.RunMicros - 1), "erase");
     }
 
     public override void Start(Replica replica) => replica.Services.Add(ConsumeAsync(replica));
@@ -48,25 +48,25 @@ internal sealed class QuotaWorkload : FeatureWorkload
         // Earlier formats have no reserve for consumers.
         ["fill"] => _app.Monitor.Format < MachineFormat.Eighth ? Task.CompletedTask : FillAsync(replica, random),
         ["overwrite"] => OverwriteAsync(replica.Store, random),
-        _ => throw Unknown(words),
+        _ => throw UnknownAction(words),
     };
 
     public override void Poll()
     {
         _faultAt = _app.Monitor.Faults == FaultClasses.None ? _faultAt : _app.Now;
-        foreach (Replica replica in _app.Replicas.Where(static one => one.Node.Machine is KeyValueStateMachine { Alarms.Count: > 0 }))
+        foreach (Replica replica in _app.Replicas.Where(static candidate => candidate.Node.Machine is KeyValueStateMachine { Alarms.Count: > 0 }))
             _app.Require(replica.Store.Status.WriteRefusal is not null, $"Member {replica.Node.Id} refuses writes, and does not report it.");
         if (_hasFilled && _app.Leader?.Store.Status.WriteRefusal is not null)
-            _app.Exercised(Feature.Quota);
+            _app.MarkExercised(Feature.Quota);
         if (_app.Now < _compactAt || !_app.Cluster.Nodes.Any(_app.Monitor.IsFull) || _app.Leader is not { } leader)
             return;
         _compactAt = _app.Now + Second;
-        _app.Workload.Guard(_app.TryAsync(leader, () => leader.Store.History.Policy.ReadBound() > 0
+        _app.Workload.FailRunOnError(_app.TryAsync(leader, () => leader.Store.History.Policy.ReadLimit() > 0
             ? Task.CompletedTask
             : _app.Workload.CompactAsync(leader.Node, leader.Store.Status.Revision)));
     }
 
-    public override Task FinishAsync() => _app.UntilAsync(
+    public override Task FinishAsync() => _app.WaitUntilAsync(
         () => _app.Leader is { } leader && !HasItems() && ((KeyValueStateMachine)leader.Node.Machine!).Alarms.Count == 0,
         60,
         () => HasItems() ? "The queue that filled the store is not drained" : "The store still refuses writes");
@@ -86,7 +86,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
         }
         catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
         {
-            _app.Exercised(Feature.Quota);
+            _app.MarkExercised(Feature.Quota);
             (_hasFilled, _consumeAt) = (true, _app.Now + random.Next(4 * Second));
         }
     }
@@ -94,7 +94,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
     // Writes more than the quota to one key. With the default history bound, the history must go before a write is refused.
     private async Task OverwriteAsync(KeyValueStore store, SplittableRandom random)
     {
-        if (store.History.Policy.BoundForObjects(usedBytes: 0) is not { } defaultBound)
+        if (store.History.Policy.CreateObjectsLimitRecord(usedBytes: 0) is not { } defaultBound)
             return;
         long start = _app.Now;
         await store.Records.ChangeAsync([defaultBound]);

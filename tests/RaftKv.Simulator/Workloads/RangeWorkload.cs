@@ -13,11 +13,11 @@ namespace RaftKv.Simulator.Workloads;
 /// </remarks>
 internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
 {
-    private const string Slots = BackupActions.CachePrefix + "slots/";
-    private const string Records = "~ranges/";
+    private const string SlotPrefix = BackupActions.CachePrefix + "slots/";
+    private const string RecordPrefix = "~ranges/";
 
     private readonly List<string> _acknowledged = [];
-    private int _changes;
+    private int _changeCount;
 
     public static void Draw(WorkloadPlan plan)
     {
@@ -28,7 +28,7 @@ internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
     public override async Task ActAsync(string[] words, Replica replica, SplittableRandom random)
     {
         if (words is not ["burst"])
-            throw Unknown(words);
+            throw UnknownAction(words);
         await replica.Store.DropOldValuesAsync(KeyRange.Bytes(BackupActions.CachePrefix), KeyRange.Bytes(BackupActions.CacheMark));
         List<Task> calls = [];
         for (int i = 0; i < 10; i++)
@@ -43,7 +43,7 @@ internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
     public override async Task FinishAsync()
     {
         string[] acknowledged = [.. _acknowledged];
-        IReadOnlyList<KeyValue> records = await app.ReadAsync(Records);
+        IReadOnlyList<KeyValue> records = await app.ReadAsync(RecordPrefix);
         app.Require(!acknowledged.Except(records.Select(static record => record.KeyText)).Any(), "An acknowledged transaction is lost.");
         SortedDictionary<string, string> slots = new(StringComparer.Ordinal);
         foreach (KeyValue record in records.OrderBy(static record => record.ModRevision))
@@ -61,9 +61,9 @@ internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
 
     private async Task ChangeAsync(Replica replica, SplittableRandom random)
     {
-        (string record, int slot) = ($"{Records}{++_changes}", random.Next(3));
+        (string record, int slot) = ($"{RecordPrefix}{++_changeCount}", random.Next(3));
         (bool deletes, bool readsKeyFirst) = (random.Chance(0.4), random.Chance(0.5));
-        (string key, string change) = ($"{Slots}{slot}", $"{(deletes ? "delete" : "put")},{slot}");
+        (string key, string change) = ($"{SlotPrefix}{slot}", $"{(deletes ? "delete" : "put")},{slot}");
         if (random.Chance(0.5))
         {
             Operation write = deletes ? Operation.Delete(key) : Operation.Put(key, BackupActions.CacheMark);
@@ -77,7 +77,7 @@ internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
                 await transaction.GetAsync("~other");
                 await replica.DelayAsync(10);
             }
-            IReadOnlyList<KeyValue> seen = await transaction.RangeAsync(KeyRange.Prefix(Slots));
+            IReadOnlyList<KeyValue> seen = await transaction.RangeAsync(KeyRange.Prefix(SlotPrefix));
             app.Require(seen.All(static pair => !pair.Value.IsEmpty), "A transaction has read a dropped value as empty.");
             transaction.Put(record, $"{change},{string.Join(' ', seen.Select(static pair => $"{pair.KeyText[^1]}@{pair.ModRevision}"))}");
             if (deletes)
@@ -86,6 +86,6 @@ internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
                 transaction.Put(key, BackupActions.CacheMark);
         });
         _acknowledged.Add(record);
-        app.Exercised(Feature.Ranges);
+        app.MarkExercised(Feature.Ranges);
     }
 }

@@ -21,15 +21,15 @@ internal sealed class SemaphoreWorkload(SimulatedApplication app) : FeatureWorkl
     }
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random) => words is ["contend"]
-        ? Task.WhenAll(Enumerable.Range(0, Slots + 3).Select(_ => HoldAsync(app.Pick(replica, random), random.Next(1000))))
-        : throw Unknown(words);
+        ? Task.WhenAll(Enumerable.Range(0, Slots + 3).Select(_ => UseSlotAsync(app.Pick(replica, random), random.Next(1000))))
+        : throw UnknownAction(words);
 
-    private Task<bool> HoldAsync(Replica replica, int millis) => app.TryAsync(replica, async () =>
+    private Task<bool> UseSlotAsync(Replica replica, int millis) => app.TryAsync(replica, async () =>
     {
-        await using SemaphoreHandle held = await replica.Store.Semaphores.AcquireAsync("~semaphore", Slots, Options, replica.Aborting);
-        app.Exercised(Feature.Semaphores);
-        _holders.Add((replica, held));
-        _holders.RemoveAll(static one => !one.Replica.IsAlive || !one.Handle.IsHeld);
+        await using SemaphoreHandle handle = await replica.Store.Semaphores.AcquireAsync("~semaphore", Slots, Options, replica.Aborting);
+        app.MarkExercised(Feature.Semaphores);
+        _holders.Add((replica, handle));
+        _holders.RemoveAll(static holder => !holder.Replica.IsAlive || !holder.Handle.IsHeld);
         app.Require(_holders.Count <= Slots || !app.Monitor.ClockRatesAgree, $"A semaphore with {Slots} slots has {_holders.Count} holders.");
         await replica.DelayAsync(millis);
     });

@@ -17,7 +17,7 @@ internal sealed class UpdateWorkload(SimulatedApplication app) : FeatureWorkload
     private const string Letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
     private const int CallsPerCaller = 9;
 
-    private static readonly JsonTypeInfo<string> Text = (JsonTypeInfo<string>)JsonSerializerOptions.Default.GetTypeInfo(typeof(string));
+    private static readonly JsonTypeInfo<string> StringType = (JsonTypeInfo<string>)JsonSerializerOptions.Default.GetTypeInfo(typeof(string));
 
     private readonly List<(string Key, string Value)> _observed = [];
     private readonly List<(string Key, char Letter)> _notApplied = [];
@@ -32,7 +32,7 @@ internal sealed class UpdateWorkload(SimulatedApplication app) : FeatureWorkload
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random)
     {
         if (words is not ["burst"])
-            throw Unknown(words);
+            throw UnknownAction(words);
         string key = $"{Prefix}{++_bursts}";
         return Task.WhenAll(Letters.Chunk(CallsPerCaller).Select(async letters =>
         {
@@ -56,27 +56,30 @@ internal sealed class UpdateWorkload(SimulatedApplication app) : FeatureWorkload
             app.Require(pair.Version == value.Length, $"{pair.KeyText} has {pair.Version} versions for the updates '{value}'.");
         }
         foreach ((string key, string value) in observed)
-            app.Require(Final(key).StartsWith(value, StringComparison.Ordinal), $"A caller saw '{value}' in {key}, which ends as '{Final(key)}'.");
+        {
+            app.Require(
+                FinalValue(key).StartsWith(value, StringComparison.Ordinal), $"A caller saw '{value}' in {key}, which ends as '{FinalValue(key)}'.");
+        }
         foreach ((string key, char letter) in _notApplied)
-            app.Require(!Final(key).Contains(letter, StringComparison.Ordinal), $"The update '{letter}' of {key} was reported as not applied.");
+            app.Require(!FinalValue(key).Contains(letter, StringComparison.Ordinal), $"The update '{letter}' of {key} was reported as not applied.");
 
-        string Final(string key) => final.GetValueOrDefault(key, "");
+        string FinalValue(string key) => final.GetValueOrDefault(key, "");
     }
 
     private async Task AppendAsync(Replica replica, string key, char letter, bool throws)
     {
         try
         {
-            string? result = await replica.Store.UpdateAsync(key, Text, old => throws ? throw new FormatException(old ?? "") : old + letter);
+            string? result = await replica.Store.UpdateAsync(key, StringType, old => throws ? throw new FormatException(old ?? "") : old + letter);
             app.Require(result![^1] == letter, $"The update '{letter}' of {key} returned another caller's result, '{result}'.");
             _observed.Add((key, result));
-            app.Exercised(Feature.Updates);
+            app.MarkExercised(Feature.Updates);
         }
         catch (FormatException rejected) when (throws)
         {
             _observed.Add((key, rejected.Message));
         }
-        catch (RaftKvException failed) when (failed.Outcome == WriteOutcome.NotApplied)
+        catch (RaftKvException failure) when (failure.Outcome == WriteOutcome.NotApplied)
         {
             _notApplied.Add((key, letter));
             throw;

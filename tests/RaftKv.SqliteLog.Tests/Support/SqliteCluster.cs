@@ -15,19 +15,19 @@ internal sealed class SqliteCluster : IAsyncDisposable
     private readonly IReadOnlyList<IPEndPoint> _addresses = FreePorts.Pick(3);
     private readonly Dictionary<int, KeyValueStore> _running = [];
     private readonly Dictionary<int, WatchedStore> _stores = [];
-    private readonly int _founders;
+    private readonly int _initialMembers;
 
-    private SqliteCluster(int founders) => _founders = founders;
+    private SqliteCluster(int initialMembers) => _initialMembers = initialMembers;
 
     public LineLogger Log { get; } = new();
 
     public KeyValueStore this[int member] => _running[member];
 
     /// <summary>Starts the founders.</summary>
-    public static async Task<SqliteCluster> StartAsync(int founders)
+    public static async Task<SqliteCluster> StartAsync(int initialMembers)
     {
-        SqliteCluster cluster = new(founders);
-        for (int member = 1; member <= founders; member++)
+        SqliteCluster cluster = new(initialMembers);
+        for (int member = 1; member <= initialMembers; member++)
             await cluster.OpenAsync(member);
         return cluster;
     }
@@ -35,10 +35,10 @@ internal sealed class SqliteCluster : IAsyncDisposable
     /// <summary>Three members, of which the third joined when the others had released their logs, and got the state.</summary>
     public static async Task<SqliteCluster> GrowAsync()
     {
-        SqliteCluster cluster = await StartAsync(founders: 2);
+        SqliteCluster cluster = await StartAsync(initialMembers: 2);
         await cluster.WriteUntilReleasedAsync();
         await cluster.OpenAsync(3);
-        await Until.True(() => cluster[3].Status.Revision > 1 && cluster.Said("Node 3, group 0 installed a snapshot"), "it has the state");
+        await Until.True(() => cluster[3].Status.Revision > 1 && cluster.Reported("Node 3, group 0 installed a snapshot"), "it has the state");
         await cluster.UntilAllVoteAsync();
         return cluster;
     }
@@ -48,10 +48,11 @@ internal sealed class SqliteCluster : IAsyncDisposable
         DataDirectory = DirectoryOf(member),
         OpenLog = folder => _stores[member] = new WatchedStore(new SqliteLogStore(folder)),
         NodeId = new NodeId(member),
-        Members = Enumerable.Range(1, member <= _founders ? _founders : 0).ToDictionary(id => new NodeId(id), EndPoint (id) => _addresses[id - 1]),
-        JoinThrough = member <= _founders ? null : _addresses[0],
+        Members = Enumerable.Range(1, member <= _initialMembers ? _initialMembers : 0).ToDictionary(
+            id => new NodeId(id), EndPoint (id) => _addresses[id - 1]),
+        JoinThrough = member <= _initialMembers ? null : _addresses[0],
         Listen = _addresses[member - 1],
-        RequestTimeout = Until.Patience,
+        RequestTimeout = Until.WaitLimit,
         CheckpointBytes = 64 * 1024,
         LogBytesKeptMax = 0,
         LoggerFactory = Log,
@@ -70,7 +71,7 @@ internal sealed class SqliteCluster : IAsyncDisposable
 
     public WatchedStore StoreOf(int member) => _stores[member];
 
-    public bool Said(string words) => Log.Lines.Any(line => line.Contains(words, StringComparison.Ordinal));
+    public bool Reported(string words) => Log.Lines.Any(line => line.Contains(words, StringComparison.Ordinal));
 
     /// <summary>Writes through the first member until all that run have released what is in their logs now.</summary>
     public async Task WriteUntilReleasedAsync()

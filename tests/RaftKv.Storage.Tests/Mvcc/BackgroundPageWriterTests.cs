@@ -16,7 +16,7 @@ public class BackgroundPageWriterTests
     // Only the test starts checkpoints, so it knows their content.
     private static readonly MvccOptions Options = new()
     {
-        PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 400_000, WritesAhead = true, RestMilliseconds = Timeout.Infinite,
+        PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 400_000, WritesAhead = true, IdleMilliseconds = Timeout.Infinite,
     };
 
     [Fact]
@@ -36,7 +36,7 @@ public class BackgroundPageWriterTests
             {
                 Put(store, ++batch);
                 // The background thread may be slow to start, so wait until it has either stalled or finished its work.
-                long begun = store.Trees.Pages.Spiller.Begun;
+                long begun = store.Trees.Pages.Spiller.BatchesStarted;
                 var waiter = new Thread(() => store.Trees.Pages.Spiller.WaitFor(begun));
                 waiter.Start();
                 Assert.True(SpinWait.SpinUntil(() => hangs.IsSet || !waiter.IsAlive, TimeSpan.FromMinutes(2)));
@@ -70,7 +70,7 @@ public class BackgroundPageWriterTests
         using var hangs = new ManualResetEventSlim();
         using var goesOn = new ManualResetEventSlim(initialState: true);
         using var directory = new SlowDirectory(new SimulatedDisk(new SplittableRandom(1)).Root, hangs, goesOn);
-        var options = new MvccOptions { ReserveBytes = 0, WritesAhead = true, RestMilliseconds = Timeout.Infinite };
+        var options = new MvccOptions { ReserveBytes = 0, WritesAhead = true, IdleMilliseconds = Timeout.Infinite };
         using MvccStore store = MvccStore.Open(directory, options);
         int number = 0;
 
@@ -98,7 +98,7 @@ public class BackgroundPageWriterTests
                     batch.Put(Key(++number), new byte[4096]);
                     batch.Commit(new StorePosition(1, number));
                 }
-                store.Trees.Pages.Spiller.Settle();
+                store.Trees.Pages.Spiller.WaitForWrites();
             }
         }
     }

@@ -18,7 +18,7 @@ public class BufferedVersionsTests
         {
             using MvccStore one = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Waiting);
             using MvccStore other = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, AtOnce);
-            one.Waiting.LateKeysMax = (long)seed * 3;
+            one.Buffered.RecentKeysMax = (long)seed * 3;
             var ones = new MvccScenario(new SplittableRandom(seed), 150, 100) { RaisesFormatAt = 0 };
             var others = new MvccScenario(new SplittableRandom(seed), 150, 100) { RaisesFormatAt = 0 };
             long waited = 0;
@@ -28,7 +28,7 @@ public class BufferedVersionsTests
                 others.Batch(other);
                 if (step % 5 == 4)
                     one.Checkpoint();
-                one.SettleStep(5);
+                one.MergeStep(5);
                 waited += BufferedVersion.Count(one.Trees.Current.Trees);
                 Assert.Equal(0, BufferedVersion.Count(other.Trees.Current.Trees));
                 if (step % 10 == 9)

@@ -55,7 +55,7 @@ public class ChangeCompactorTests
         Sweep(store, changesMax);
         Assert.Equal(1, store.Trees.Current.Trees[MvccTree.Revisions].Count);
         Assert.Equal(0, store.Trees.Current.Trees[MvccTree.History].Count);
-        Assert.Equal(0, store.Trees.Current.Marks[MvccMetaField.Carried]);
+        Assert.Equal(0, store.Trees.Current.Marks[MvccMetaField.CarriedVersions]);
         Assert.Empty(store.Check().Defects);
     }
 

@@ -46,7 +46,7 @@ internal sealed class CrashRun
         _explorer.Watch(Verify);
         using (MvccStore store = MvccStore.Open(_disk.Root, Options))
         {
-            store.Waiting.LateKeysMax = 5;
+            store.Buffered.RecentKeysMax = 5;
             for (int step = 1; step <= _shape.Steps; step++)
                 Step(store, step);
             if (_shape.Fills)
@@ -64,7 +64,7 @@ internal sealed class CrashRun
         _index = _scenario.Index;
         Record(store);
         store.CompactStep(10);
-        store.SettleStep(5);
+        store.MergeStep(5);
         store.ConvertStep(5);
         if (step % 4 == 0)
             store.ShrinkStep(5);

@@ -235,6 +235,6 @@ public class DumpTests
         {
         }
         Storage.Trees.TreeState state = store.Trees.Current;
-        return (state.Trees[MvccTree.History].Count, state.Trees[MvccTree.Revisions].Count, state.Marks[MvccMetaField.Carried]);
+        return (state.Trees[MvccTree.History].Count, state.Trees[MvccTree.Revisions].Count, state.Marks[MvccMetaField.CarriedVersions]);
     }
 }

@@ -50,7 +50,7 @@ public class MvccModelTests
             if (store.CheckpointDue)
                 store.Checkpoint();
             if (random.Chance(0.3))
-                store.SettleStep(1 + random.Next(20));
+                store.MergeStep(1 + random.Next(20));
             if (random.Chance(0.3))
                 store.CompactStep(1 + random.Next(20));
             if (random.Chance(0.3))
@@ -68,7 +68,7 @@ public class MvccModelTests
     private static MvccStore Open(SimulatedDisk disk, MvccOptions options)
     {
         MvccStore store = MvccStore.Open(disk.Root, options);
-        store.Waiting.LateKeysMax = 20;
+        store.Buffered.RecentKeysMax = 20;
         return store;
     }
 

@@ -103,13 +103,13 @@ public class MvccShrinkTests
         PutOver(store, rounds: 6);
         Assert.True(store.FileBytes > 3 * store.UsedBytes / 2, $"{store.FileBytes} bytes for {store.UsedBytes} in use are no load");
         long before = disk.BytesWritten;
-        Assert.True(store.Resting.GiveBack());
+        Assert.True(store.IdleShrinker.ReleaseSurplus());
         Assert.True(disk.ReadFile("store.db").Length < 13 * store.UsedBytes / 10, $"{store.FileBytes} bytes for {store.UsedBytes} in use");
         // The writes are the load's remaining dirty pages, plus the moved pages.
         long written = disk.BytesWritten - before;
         Assert.True(written < 2 * store.UsedBytes, $"{written} bytes written for {store.UsedBytes} in use");
         before = disk.BytesWritten;
-        Assert.True(store.Resting.GiveBack());
+        Assert.True(store.IdleShrinker.ReleaseSurplus());
         Assert.Equal(before, disk.BytesWritten);
         AssertHasNewest(store, 6);
     }
@@ -118,12 +118,12 @@ public class MvccShrinkTests
     public void A_background_thread_shrinks_an_idle_store_without_further_calls()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
-        var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 16 << 20, ReserveBytes = 0, WritesAhead = true, RestMilliseconds = 10 };
+        var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 16 << 20, ReserveBytes = 0, WritesAhead = true, IdleMilliseconds = 10 };
         using MvccStore store = MvccStore.Open(disk.Root, options);
         for (int rounds = 6; rounds < 9; rounds++)
         {
             PutOver(store, rounds);
-            Assert.True(SpinWait.SpinUntil(() => store.Trees.Shrinker.PagesToSpare == 0, TimeSpan.FromMinutes(3)), "nothing was given back");
+            Assert.True(SpinWait.SpinUntil(() => store.Trees.Shrinker.SurplusPages == 0, TimeSpan.FromMinutes(3)), "nothing was given back");
             AssertHasNewest(store, rounds);
         }
     }
@@ -137,9 +137,9 @@ public class MvccShrinkTests
         using (store.BeginRead())
         {
             PutOver(store, rounds: 4);
-            Assert.False(store.Resting.GiveBack());
+            Assert.False(store.IdleShrinker.ReleaseSurplus());
         }
-        Assert.True(store.Resting.GiveBack());
+        Assert.True(store.IdleShrinker.ReleaseSurplus());
         AssertHasNewest(store, 4);
     }
 
@@ -147,24 +147,24 @@ public class MvccShrinkTests
     public void Large_values_do_not_move_under_load_and_an_interrupted_round_finishes_when_idle()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
-        var options = new MvccOptions { PageSizeBytes = 1024, ReserveBytes = 0, WritesAhead = true, RestMilliseconds = Timeout.Infinite };
+        var options = new MvccOptions { PageSizeBytes = 1024, ReserveBytes = 0, WritesAhead = true, IdleMilliseconds = Timeout.Infinite };
         using MvccStore store = MvccStore.Open(disk.Root, options);
         PutLarge(store, keys: 400);
         PutLarge(store, keys: 200);
         Idle(store);
         Assert.True(store.ShrinkStep(8));
-        (long fileBytes, long made) = (store.FileBytes, store.Trees.Shrinker.PagesMade);
+        (long fileBytes, long made) = (store.FileBytes, store.Trees.Shrinker.PagesCreated);
 
         PutLarge(store, keys: 2);
         Idle(store);
         store.Checkpoint();
         long written = disk.BytesWritten;
         // The pages of large values count as load, although such puts replace few tree pages.
-        Assert.True(store.Resting.GiveBack(pagesMadeMax: made + 30));
+        Assert.True(store.IdleShrinker.ReleaseSurplus(pagesCreatedMax: made + 30));
         Assert.Equal(written, disk.BytesWritten);
         Assert.InRange(store.FileBytes, fileBytes * 9 / 10, fileBytes);
 
-        Assert.True(store.Resting.GiveBack(store.Trees.Shrinker.PagesMade));
+        Assert.True(store.IdleShrinker.ReleaseSurplus(store.Trees.Shrinker.PagesCreated));
         Assert.InRange(store.FileBytes, store.UsedBytes, store.UsedBytes * 12 / 10);
         Assert.Empty(store.Check().Defects);
     }
@@ -209,16 +209,16 @@ public class MvccShrinkTests
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());
         var waiter = new Thread(checks ? () => store.Trees.EndRead(store.Trees.BeginCheck(out _, out _, out _)) : () => store.KeepHeadroom());
-        TimeSpan patience = TimeSpan.FromMinutes(1);
+        TimeSpan timeout = TimeSpan.FromMinutes(1);
         using (store.BeginSlice())
         {
             waiter.Start();
-            Assert.True(SpinWait.SpinUntil(() => waiter.ThreadState == ThreadState.WaitSleepJoin, patience));
+            Assert.True(SpinWait.SpinUntil(() => waiter.ThreadState == ThreadState.WaitSleepJoin, timeout));
         }
         store.Trees.YieldToWaiter();
         bool hasPassed;
         using (store.BeginSlice())
-            hasPassed = waiter.Join(patience);
+            hasPassed = waiter.Join(timeout);
         waiter.Join();
         Assert.True(hasPassed);
     }

@@ -72,7 +72,7 @@ public class PackedDamageTests
     public void A_reference_with_an_impossible_length_is_rejected_before_memory_is_allocated_for_it(int storedLength, uint form)
     {
         using (MvccStore forged = Fill())
-            Forge(forged, (_, old) => new ValueReference(old.Place, storedLength, form));
+            Forge(forged, (_, old) => new ValueReference(old.Location, storedLength, form));
         using MvccStore store = MvccStore.Open(_disk.Root, new MvccOptions());
         long before = GC.GetAllocatedBytesForCurrentThread();
 
@@ -89,7 +89,7 @@ public class PackedDamageTests
     {
         using (MvccStore store = Fill())
         {
-            Forge(store, (_, old) => old with { Place = old.Place + shift, StoredLength = old.StoredLength + extraBytes });
+            Forge(store, (_, old) => old with { Location = old.Location + shift, StoredLength = old.StoredLength + extraBytes });
 
             Assert.Contains("do not add up", Assert.Throws<StorageCorruptException>(() => store.TryGet(Key(Victim), out _)).Message);
             Assert.Contains("the fragments hold", Assert.Single(store.Check().Defects));

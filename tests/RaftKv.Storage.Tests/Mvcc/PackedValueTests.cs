@@ -166,7 +166,7 @@ public class PackedValueTests
         byte[] ValueOf(int number) => Value(number, 1000, isCompressible: number % 2 == 0);
         long before;
         uint hash;
-        using (MvccStore old = Open(_disk, StoreFormat.Waiting))
+        using (MvccStore old = Open(_disk, StoreFormat.Buffered))
         {
             Put(old, Enumerable.Range(0, 2 * keys).Select(number => number % keys), ValueOf);
             Write(old, batch => batch.PutBlob("blob"u8, ValueOf(0)));
@@ -192,7 +192,7 @@ public class PackedValueTests
     public void A_conversion_also_finds_the_values_that_are_replaced_while_it_runs()
     {
         const int keys = 100;
-        using MvccStore store = Open(_disk, StoreFormat.Waiting);
+        using MvccStore store = Open(_disk, StoreFormat.Buffered);
         Put(store, Enumerable.Range(0, keys), number => Value(number, 1000));
         Write(store, batch => batch.RaiseFormat(StoreFormat.Packed));
 

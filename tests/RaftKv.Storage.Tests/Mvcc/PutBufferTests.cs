@@ -26,7 +26,7 @@ public class PutBufferTests
                 buffer.Add(key, [(byte)i], i, i, i);
             }
             int[] expected = [.. Enumerable.Range(0, count).OrderBy(i => Convert.ToHexString(keys[i]), StringComparer.Ordinal).ThenBy(i => i)];
-            Assert.Equal(expected, buffer.Sort().ToArray().Select(place => place.Index));
+            Assert.Equal(expected, buffer.Sort().ToArray().Select(location => location.Index));
             for (int i = 0; i < count; i++)
             {
                 Assert.Equal(keys[i], buffer.Key(buffer[i]).ToArray());
@@ -41,7 +41,7 @@ public class PutBufferTests
     public void The_buffer_accepts_only_a_few_megabytes_of_puts()
     {
         var buffer = new PutBuffer();
-        Assert.False(PutBuffer.MayWait(1, 1 << 20));
+        Assert.False(PutBuffer.CanBuffer(1, 1 << 20));
         Assert.False(buffer.HasRoom(1, 1 << 20));
         var value = new byte[60_000];
         int added = 0;
@@ -60,7 +60,7 @@ public class PutBufferTests
         foreach (string key in (string[])["b/long/name/2", "a/long/name/3", "b/long/name/1", "a/long/name/1", "b/long/name/2", "a/long/name/2"])
             buffer.Add(Encoding.ASCII.GetBytes(key), [], 0, 0, 0);
 
-        Assert.Equal([3, 5, 1, 2, 0, 4], buffer.Sort().ToArray().Select(place => place.Index));
+        Assert.Equal([3, 5, 1, 2, 0, 4], buffer.Sort().ToArray().Select(location => location.Index));
     }
 
     [Fact]

@@ -37,8 +37,8 @@ public class SliceHashTests
         using MvccStore sound = Written("value", "newer");
         using MvccStore otherPast = Written("valuf", "newer");
         using MvccStore otherPresent = Written("value", "newes");
-        Assert.Single(Differing(sound, otherPast), place => place.StartsWith("02", StringComparison.Ordinal));
-        Assert.Single(Differing(sound, otherPresent), place => !place.StartsWith("02", StringComparison.Ordinal));
+        Assert.Single(Differing(sound, otherPast), location => location.StartsWith("02", StringComparison.Ordinal));
+        Assert.Single(Differing(sound, otherPresent), location => !location.StartsWith("02", StringComparison.Ordinal));
         using MvccStore same = Written("value", "newer");
         Assert.Empty(Differing(sound, same));
     }
@@ -48,11 +48,11 @@ public class SliceHashTests
     {
         using MvccStore one = Filled(3, 1024, (_, _) => { });
         using MvccStore other = Filled(3, 4096, (_, _) => { });
-        foreach (byte[] place in (byte[][])[[1], [1, 255, 255], [2], [3, 4, 5], [2, .. new byte[12]], [2, .. Enumerable.Repeat((byte)0x7F, 12)]])
+        foreach (byte[] location in (byte[][])[[1], [1, 255, 255], [2], [3, 4, 5], [2, .. new byte[12]], [2, .. Enumerable.Repeat((byte)0x7F, 12)]])
         {
             using MvccReadTransaction view = one.BeginRead();
             using MvccReadTransaction otherView = other.BeginRead();
-            Assert.Equal(view.HashSlice(place, 500, out byte[] next), otherView.HashSlice(place, 500, out byte[] otherNext));
+            Assert.Equal(view.HashSlice(location, 500, out byte[] next), otherView.HashSlice(location, 500, out byte[] otherNext));
             Assert.Equal(next, otherNext);
         }
     }
@@ -142,14 +142,14 @@ public class SliceHashTests
     {
         List<string> walk = [];
         using MvccReadTransaction view = store.BeginRead();
-        byte[] place = [];
+        byte[] location = [];
         do
         {
-            byte[] digest = view.HashSlice(place, bytesMax, out byte[] next);
-            walk.Add($"{Convert.ToHexString(place)} {Convert.ToHexString(digest)}");
-            place = next;
+            byte[] digest = view.HashSlice(location, bytesMax, out byte[] next);
+            walk.Add($"{Convert.ToHexString(location)} {Convert.ToHexString(digest)}");
+            location = next;
         }
-        while (place.Length > 0);
+        while (location.Length > 0);
         return walk;
     }
 }

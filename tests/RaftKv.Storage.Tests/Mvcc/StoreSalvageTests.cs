@@ -177,11 +177,11 @@ public class StoreSalvageTests(ITestOutputHelper output)
         var scenario = new MvccScenario(random, 100, 200) { RaisesFormatAt = (seed % 3) switch { 0 => int.MaxValue, 1 => 20, _ => 0 } };
         var models = new Dictionary<long, VersionModel>();
         using MvccStore store = MvccStore.Open(disk.Root, Options);
-        store.Waiting.LateKeysMax = 8;
+        store.Buffered.RecentKeysMax = 8;
         for (int i = 0; i < 40; i++)
         {
             scenario.Batch(store);
-            store.SettleStep(4);
+            store.MergeStep(4);
             store.CompactStep(2);
             if (i % 20 != 10 && i != 39)
                 continue;
@@ -246,9 +246,9 @@ public class StoreSalvageTests(ITestOutputHelper output)
         Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
         Assert.Equal(expected, hash);
         // The copy has no waiting versions.
-        Assert.Equal(source.Trees.Current.Trees.Take(MvccTree.WaitingKeys).Select(tree => tree.Count),
-            store.Trees.Current.Trees.Take(MvccTree.WaitingKeys).Select(tree => tree.Count));
-        Assert.Equal(0, store.Trees.Current.Trees[MvccTree.WaitingKeys].Count);
+        Assert.Equal(source.Trees.Current.Trees.Take(MvccTree.BufferedKeys).Select(tree => tree.Count),
+            store.Trees.Current.Trees.Take(MvccTree.BufferedKeys).Select(tree => tree.Count));
+        Assert.Equal(0, store.Trees.Current.Trees[MvccTree.BufferedKeys].Count);
         // The count of overflow pages may differ, because the new file has different leaf boundaries and separators. Its values are packed.
         long[] marks = source.Trees.Current.Marks[..MetaPage.RunPagesMark];
         marks[MetaPage.UnpackedMark] = 0;

@@ -127,7 +127,7 @@ public unsafe class PageDecoderTests
             }
             catch (StorageCorruptException)
             {
-                Assert.Contains(Enumerable.Range(0, page.Count), page.IsLong);
+                Assert.Contains(Enumerable.Range(0, page.Count), page.IsLongKey);
             }
         }
         page.LowerBound([9, 3], file, out _);

@@ -45,9 +45,9 @@ public class ScarceMemoryTests
         // The tree's page will be isolated and precede the others, so it is written first.
         uint first = store.FreeList.Take();
         store.FreeList.Take();
-        while (!store.Cache.Dirty.AreTooMany)
+        while (!store.Cache.Dirty.IsOverLimit)
             MakePage(transaction);
-        store.FreeList.PutBack(first);
+        store.FreeList.Return(first);
         disk.Faults = operation =>
         {
             if (operation.Kind == DiskOperationKind.Write)
@@ -91,7 +91,7 @@ public class ScarceMemoryTests
             failure = Record.Exception(() => MakePage(transaction));
         }
         Assert.IsType<StorageBusyException>(failure);
-        Assert.All(transaction.Made, page => transaction.Free(page, transaction.Number));
+        Assert.All(transaction.Created, page => transaction.Free(page, transaction.Number));
         store.Commit(transaction);
     }
 

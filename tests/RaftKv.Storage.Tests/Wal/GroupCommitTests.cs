@@ -13,12 +13,12 @@ public sealed class GroupCommitTests
         using (WriteAheadLog first = WalWorld.Open(disk))
             first.Append(WalWorld.Entry(1, 1, 7, "a"));
         RecoveredLog recovered = LogOpener.Open(disk.Root, WalWorld.Options);
-        List<AppendRequest> requests = [Request(2), Request(9), Request(3)];
+        List<WalAppendRequest> requests = [Request(2), Request(9), Request(3)];
 
         using (LogWriter writer = new(new LogState(recovered), recovered, WalWorld.Options))
             writer.Commit(requests);
 
-        Assert.Equal([false, true, false], requests.Select(request => request.Refusal is not null));
+        Assert.Equal([false, true, false], requests.Select(request => request.ValidationError is not null));
         disk.Crash();
         using WriteAheadLog log = WalWorld.Open(disk);
         Assert.Equal("1 [] 1/7:a 2/7:b 3/7:b\n", WalWorld.Text(log));
@@ -27,13 +27,13 @@ public sealed class GroupCommitTests
     [Fact]
     public void Callers_that_arrive_during_a_write_all_return_after_one_of_them_has_written()
     {
-        (Thread[] callers, int written, TimeSpan patience) = ([], 0, TimeSpan.FromMinutes(3));
+        (Thread[] callers, int written, TimeSpan timeout) = ([], 0, TimeSpan.FromMinutes(3));
         CommitQueue queue = new(() => long.MaxValue, requests =>
         {
             foreach (Thread caller in written == 0 ? callers : [])
             {
                 caller.Start();
-                Assert.True(SpinWait.SpinUntil(() => caller.ThreadState.HasFlag(ThreadState.WaitSleepJoin), patience));
+                Assert.True(SpinWait.SpinUntil(() => caller.ThreadState.HasFlag(ThreadState.WaitSleepJoin), timeout));
             }
 
             written += requests.Count;
@@ -42,7 +42,7 @@ public sealed class GroupCommitTests
 
         queue.Submit(Request(1));
 
-        Assert.All(callers, caller => Assert.True(caller.Join(patience)));
+        Assert.All(callers, caller => Assert.True(caller.Join(timeout)));
         Assert.Equal(4, written);
     }
 
@@ -85,9 +85,9 @@ public sealed class GroupCommitTests
         Assert.Equal((101, 1), (log.Read(1, 1, 101, long.MaxValue, []), disk.Reads - before));
     }
 
-    private static AppendRequest Request(long index)
+    private static WalAppendRequest Request(long index)
     {
-        AppendRequest request = new();
+        WalAppendRequest request = new();
         request.Reset(WalWorld.Entry(1, index, 7, "b"));
         return request;
     }

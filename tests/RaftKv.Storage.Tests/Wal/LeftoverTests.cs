@@ -37,11 +37,11 @@ public sealed class LeftoverTests
         LogWriter writer = new(new LogState(recovered), recovered, WalWorld.Options);
         writer.Commit([Request(WalWorld.With(batch => batch.SetState(1, "s"u8)))]);
         lie = true;
-        AppendRequest[] failed = [Request(Large(1)), Request(Large(2))];
+        WalAppendRequest[] failed = [Request(Large(1)), Request(Large(2))];
         writer.Commit([.. failed]);
         Assert.All(failed, request => Assert.IsType<StorageIoException>(request.Error));
         lie = false;
-        AppendRequest retried = Request(Large(1));
+        WalAppendRequest retried = Request(Large(1));
         writer.Commit([retried]);
         Assert.Null(retried.Error);
         disk.Crash();
@@ -60,9 +60,9 @@ public sealed class LeftoverTests
     private static WalBatch Large(long index) =>
         WalWorld.With(batch => batch.AddEntry(1, index, 1, 0, Enumerable.Repeat((byte)7, 1000).ToArray()));
 
-    private static AppendRequest Request(WalBatch batch)
+    private static WalAppendRequest Request(WalBatch batch)
     {
-        AppendRequest request = new();
+        WalAppendRequest request = new();
         request.Reset(batch);
         return request;
     }

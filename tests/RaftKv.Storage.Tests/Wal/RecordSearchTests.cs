@@ -30,7 +30,7 @@ public class RecordSearchTests
         var random = new SplittableRandom(2);
         for (int length = 0; length < 300; length++)
         {
-            int found = RecordHeader.FindPossible(new byte[length]);
+            int found = RecordHeader.FindCandidate(new byte[length]);
             Assert.InRange(found, Math.Max(0, length - RecordHeader.Bytes + 1), Math.Max(0, length));
             Assert.Equal(0, found % RecordHeader.AlignmentBytes);
             var noise = new byte[length];
@@ -43,7 +43,7 @@ public class RecordSearchTests
     {
         for (int at = 0; at + RecordHeader.Bytes <= bytes.Length; at += RecordHeader.AlignmentBytes)
         {
-            at += RecordHeader.FindPossible(bytes[at..]);
+            at += RecordHeader.FindCandidate(bytes[at..]);
             if (at + RecordHeader.Bytes <= bytes.Length && RecordHeader.TryRead(bytes[at..], Seed, SegmentHeader.AreaBytes + at, out _))
                 return at;
         }

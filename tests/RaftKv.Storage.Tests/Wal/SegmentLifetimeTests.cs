@@ -46,7 +46,7 @@ public sealed class SegmentLifetimeTests
             preparer = (Thread.CurrentThread, Thread.CurrentThread.IsBackground);
             return DiskFault.None;
         };
-        using (NextSegment next = new(new SegmentFiles(_disk.Root, WalWorld.Options), identity: 1))
+        using (SegmentPreallocator next = new(new SegmentFiles(_disk.Root, WalWorld.Options), identity: 1))
             next.Begin(1, isInline: false);
         Assert.True(preparer is { Thread.IsAlive: false, IsBackground: true });
     }
@@ -82,7 +82,7 @@ public sealed class SegmentLifetimeTests
     [Fact]
     public void Every_segment_is_prepared_ahead_and_not_only_the_first()
     {
-        using (NextSegment next = new(new SegmentFiles(_disk.Root, WalWorld.Options), identity: 1))
+        using (SegmentPreallocator next = new(new SegmentFiles(_disk.Root, WalWorld.Options), identity: 1))
         {
             next.Begin(1, isInline: false);
             next.Take(1, 0).Dispose();

@@ -61,7 +61,7 @@ public sealed class SegmentRecoveryTests
     {
         WriteAndRelease(through: 70);
         List<WalProgress> reports = [];
-        using LogExaminer examiner = new(_disk.Root, readsBeside: false);
+        using LogExaminer examiner = new(_disk.Root, readsAhead: false);
         examiner.Read(reports.Add);
         Assert.Equal([new(SegmentHeader.FileName(2), 0, 2), new(SegmentHeader.FileName(3), 1, 2)], reports);
     }

@@ -115,7 +115,7 @@ public sealed class WalCorruptionTests
         WalRecordInfo second = WalInspector.Records(disk.Root, file).First(record => record.Index == 2);
         Span<byte> record = content.AsSpan((int)second.Offset);
         RecordHeader header = RecordHeader.Read(record);
-        (header with { Previous = header.Previous ^ 1 }).Write(record);
+        (header with { PreviousChecksum = header.PreviousChecksum ^ 1 }).Write(record);
         RecordHeader.Finish(record, segment.Seed, second.Offset);
         disk.WriteFile(file, content);
         StorageCorruptException error = Assert.Throws<StorageCorruptException>(() => WalWorld.Open(disk));

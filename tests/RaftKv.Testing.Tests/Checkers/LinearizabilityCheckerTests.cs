@@ -72,7 +72,7 @@ public sealed class LinearizabilityCheckerTests
     [Fact]
     public void Writes_with_unknown_outcomes_that_overwrite_each_other_are_checked_in_quadratic_steps()
     {
-        (LinearizabilityVerdict<StoreCall, StoreAnswer> verdict, int calls) = Judge(i => "put x " + i, "get x", "1 + never");
+        (LinearizabilityVerdict<StoreCall, StoreAnswer> verdict, int calls) = Evaluate(i => "put x " + i, "get x", "1 + never");
 
         Assert.Equal(LinearizabilityOutcome.NotLinearizable, verdict.Outcome);
         Assert.InRange(verdict.Steps, calls, calls * calls);
@@ -82,7 +82,7 @@ public sealed class LinearizabilityCheckerTests
     public void A_search_that_exceeds_its_step_limit_is_undecided()
     {
         // Every subset of them would be seen, and none was.
-        (LinearizabilityVerdict<StoreCall, StoreAnswer> verdict, int calls) = Judge(i => $"put x{i} 1", "range x y", "1 + y=1");
+        (LinearizabilityVerdict<StoreCall, StoreAnswer> verdict, int calls) = Evaluate(i => $"put x{i} 1", "range x y", "1 + y=1");
 
         Assert.Equal(LinearizabilityOutcome.Undecided, verdict.Outcome);
         Assert.Equal(calls, verdict.Offending.Count);
@@ -139,7 +139,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     // Twenty calls of unknown fate, none of which explains what is read after them.
-    private static (LinearizabilityVerdict<StoreCall, StoreAnswer> Verdict, int Calls) Judge(
+    private static (LinearizabilityVerdict<StoreCall, StoreAnswer> Verdict, int Calls) Evaluate(
         Func<int, string> pending, string read, string seen)
     {
         List<TimedCall<StoreCall, StoreAnswer>> history =

@@ -31,12 +31,12 @@ internal static class SmallHistories
         foreach ((StoreCall call, long start, long _, long end) in drawn.OrderBy(call => call.Moment))
         {
             bool isPending = random.Chance(unknown);
-            StoreModelState next = model.Apply(state, call, out StoreAnswer answer);
+            StoreModelState next = model.Apply(state, call, out StoreAnswer response);
             if (!isPending || random.Chance(0.5))
                 state = next;
             if (random.Chance(0.15))
-                model.Apply(model.Initial.With("x", "1"), call, out answer);
-            history.Add(new TimedCall<StoreCall, StoreAnswer>(call, start, isPending ? long.MaxValue : end, answer));
+                model.Apply(model.Initial.With("x", "1"), call, out response);
+            history.Add(new TimedCall<StoreCall, StoreAnswer>(call, start, isPending ? long.MaxValue : end, response));
         }
         return history;
     }

@@ -69,7 +69,7 @@ internal sealed class DigitsMachine : ISnapshotMachine, IAttestedMachine
 
     private void Take(byte[] state)
     {
-        long Number(int place) => BinaryPrimitives.ReadInt64LittleEndian(state.AsSpan(place * sizeof(long)));
+        long Number(int location) => BinaryPrimitives.ReadInt64LittleEndian(state.AsSpan(location * sizeof(long)));
         Applied = Durable = new LogPosition(new Term(Number(0)), new LogIndex(Number(1)));
         (Sum, Count) = (Number(2), Number(3));
     }

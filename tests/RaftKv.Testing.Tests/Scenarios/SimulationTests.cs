@@ -54,7 +54,7 @@ public sealed class SimulationTests
     {
         string[] workloads = ["jobs", "queues", "expiry", "locks", "ranges", "barriers", "semaphores", "objects", "quota"];
         Scenario all = Enumerable.Range(1, 100_000).Select(static seed => (ulong)seed).Where(StoreSimulation.IsLong).Select(StoreSimulation.Draw)
-            .First(scenario => workloads.All(workload => StoreSimulation.Has(scenario, workload)));
+            .First(scenario => workloads.All(workload => StoreSimulation.HasWorkload(scenario, workload)));
 
         ScenarioResult first = Store.Run(all);
 

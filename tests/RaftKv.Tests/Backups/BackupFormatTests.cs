@@ -54,7 +54,7 @@ public sealed class BackupFormatTests
             byte[] piece = Entries().ToArray();
             piece[random.NextUInt64() % (ulong)piece.Length] = (byte)random.NextUInt64();
             using MvccWriteTransaction batch = store.BeginWrite();
-            StoreStatus status = BackupLoader.Take(batch, new StoredLeases(batch), new LoadCommand(default, 0, piece), 1);
+            StoreStatus status = BackupLoader.Apply(batch, new StoredLeases(batch), new LoadCommand(default, 0, piece), 1);
             Assert.True(status == StoreStatus.Applied || batch.Revision == 1);
             applied += status == StoreStatus.Applied ? 1 : 0;
         }
@@ -62,7 +62,7 @@ public sealed class BackupFormatTests
         used.Put("key"u8, "value"u8);
 
         Assert.InRange(applied, 100, 1900);
-        Assert.Equal(StoreStatus.RecordChanged, BackupLoader.Take(used, new StoredLeases(used), new LoadCommand(default, 0, Entries()), 1));
+        Assert.Equal(StoreStatus.RecordChanged, BackupLoader.Apply(used, new StoredLeases(used), new LoadCommand(default, 0, Entries()), 1));
         Assert.NotEqual(OperationStatus.Done, CommandCodec.TryRead(CommandCodec.Write(new LoadCommand(default, 0, default)), 3, out _));
     }
 
@@ -105,13 +105,14 @@ public sealed class BackupFormatTests
     private static ReadOnlyMemory<byte> Entries()
     {
         BackupEntryWriter entries = new();
-        entries.Version(new StoredVersion { Key = "a"u8, Value = "one"u8, Revision = 5, Order = 0, CreateRevision = 2, Version = 3, Lease = 77 });
-        entries.Version(new StoredVersion { Key = "b"u8, Revision = 5, Order = 1 });
-        entries.Mark(BackupEntryKind.Leases);
-        entries.Lease(77, 60_000);
-        entries.Mark(BackupEntryKind.Records);
-        entries.Record("name"u8.ToArray(), "value"u8.ToArray());
-        entries.End(6);
+        entries.WriteVersion(
+            new StoredVersion { Key = "a"u8, Value = "one"u8, Revision = 5, Order = 0, CreateRevision = 2, Version = 3, Lease = 77 });
+        entries.WriteVersion(new StoredVersion { Key = "b"u8, Revision = 5, Order = 1 });
+        entries.WriteMarker(BackupEntryKind.Leases);
+        entries.WriteLease(77, 60_000);
+        entries.WriteMarker(BackupEntryKind.Records);
+        entries.WriteRecord("name"u8.ToArray(), "value"u8.ToArray());
+        entries.WriteEnd(6);
         return entries.Written;
     }
 

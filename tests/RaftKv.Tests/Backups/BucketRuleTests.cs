@@ -22,11 +22,11 @@ public sealed class BucketRuleTests
         };
 
         await Until.True(
-            async () => await Site.PutAsync(store, "key") > 0 && Said(site, "saved and verified") >= 4
+            async () => await Site.PutAsync(store, "key") > 0 && Reported(site, "saved and verified") >= 4
                 && store.BackupStatus!.PruningFailure is not null && !expired.Any(files.Files.ContainsKey),
             "the files whose lock has expired are deleted");
 
-        Assert.Equal((0, 1), (Said(site, "cannot save backups"), Said(site, "cannot delete old backup files")));
+        Assert.Equal((0, 1), (Reported(site, "cannot save backups"), Reported(site, "cannot delete old backup files")));
         Assert.EndsWith("old. Deleting old files fails: The file is immutable.", store.BackupStatus!.ToString(), StringComparison.Ordinal);
         target.BeforeRequest = static (_, _) => { };
         await Until.True(() => store.BackupStatus!.PruningFailure is null && Fulls(files).Length == 1, "the idle store deletes the rest");
@@ -42,7 +42,7 @@ public sealed class BucketRuleTests
             BeforeRequest = (verb, _) =>
             {
                 if (verb == "delete" && hanging.TrySetResult())
-                    released.Task.Wait(Until.Patience);
+                    released.Task.Wait(Until.WaitLimit);
             },
         };
         KeyValueStore store = await site.OpenAsync(
@@ -80,12 +80,12 @@ public sealed class BucketRuleTests
         Assert.Contains("cannot be restored", store.BackupStatus!.Failure, StringComparison.Ordinal);
         released.SetResult();
         await Site.SavedAsync(store);
-        Assert.Equal((null, 1, 0), (store.BackupStatus!.Failure, Said(site, "it is archived"), Said(site, "cannot save backups")));
+        Assert.Equal((null, 1, 0), (store.BackupStatus!.Failure, Reported(site, "it is archived"), Reported(site, "cannot save backups")));
         Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await site.RestoreAsync(new RestoreOptions { Target = target })));
     }
 
     private static string[] Fulls(MemoryTarget target) =>
         [.. target.Files.Keys.Where(static name => name.EndsWith(".full", StringComparison.Ordinal))];
 
-    private static int Said(Site site, string words) => site.Log.Lines.Count(line => line.Contains(words, StringComparison.Ordinal));
+    private static int Reported(Site site, string words) => site.Log.Lines.Count(line => line.Contains(words, StringComparison.Ordinal));
 }

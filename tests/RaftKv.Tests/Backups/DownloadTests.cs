@@ -31,7 +31,7 @@ public sealed class DownloadTests
         {
             BeforeRequest = (_, name) =>
             {
-                if (name.EndsWith(".changes", StringComparison.Ordinal) && !unopened.Signal() && !unopened.Wait(Until.Patience))
+                if (name.EndsWith(".changes", StringComparison.Ordinal) && !unopened.Signal() && !unopened.Wait(Until.WaitLimit))
                     throw new NotSupportedException("The files are opened one at a time.");
             },
         };
@@ -43,14 +43,14 @@ public sealed class DownloadTests
     public void Reading_ahead_is_bounded_in_files_and_in_bytes()
     {
         MemoryTarget files = new();
-        BackupName[] names = [.. Enumerable.Range(1, 40).Select(id => Add(files, id, new byte[2 * Download.AheadBytesMax]))];
+        BackupName[] names = [.. Enumerable.Range(1, 40).Select(id => Add(files, id, new byte[2 * BackupDownload.AheadBytesMax]))];
         ConcurrentDictionary<string, long> positions = [];
         UnreliableTarget target = new(files) { BeforeRead = (name, position) => positions[name] = position };
 
         Assert.Equal(names[0], Place(target).ReadAll(names).First().Name);
 
         Assert.Equal(BackupReader.FilesAheadMax, positions.Count);
-        Assert.All(positions.Values, static position => Assert.InRange(position, 1, Download.AheadBytesMax - 1));
+        Assert.All(positions.Values, static position => Assert.InRange(position, 1, BackupDownload.AheadBytesMax - 1));
     }
 
     [Theory]
@@ -59,7 +59,7 @@ public sealed class DownloadTests
     public void A_broken_download_continues_where_it_stopped(bool canSeek)
     {
         MemoryTarget files = new() { CanSeek = canSeek };
-        byte[] content = [.. Enumerable.Range(0, 3 * Download.AheadBytesMax).Select(static at => (byte)(at % 251))];
+        byte[] content = [.. Enumerable.Range(0, 3 * BackupDownload.AheadBytesMax).Select(static at => (byte)(at % 251))];
         BackupName name = Add(files, 1, content);
         HashSet<long> broken = [];
         int readsAtStart = 0;
@@ -100,7 +100,7 @@ public sealed class DownloadTests
     public void A_call_that_hangs_is_cancelled_reported_and_retried(string hanging)
     {
         MemoryTarget files = new();
-        byte[] content = [.. Enumerable.Range(0, Download.AheadBytesMax).Select(static at => (byte)(at % 251))];
+        byte[] content = [.. Enumerable.Range(0, BackupDownload.AheadBytesMax).Select(static at => (byte)(at % 251))];
         BackupName name = Add(files, 1, content);
         using ManualResetEventSlim released = new();
         TokenTarget tokens = new(files);
@@ -108,10 +108,10 @@ public sealed class DownloadTests
         int calls = 0;
         UnreliableTarget target = new(tokens) { BeforeRead = (_, position) => Hang(position > 0 ? "read" : "first read") };
         tokens.BeforeRequest = Hang;
-        BackupReader place = TimedPlace(target);
+        BackupReader location = TimedPlace(target);
 
-        Assert.Equal([name.ToString()], place.List());
-        Assert.Equal(content, place.Read(name).SelectMany(static piece => piece.ToArray()));
+        Assert.Equal([name.ToString()], location.List());
+        Assert.Equal(content, location.Read(name).SelectMany(static piece => piece.ToArray()));
 
         released.Set();
         Assert.True(abandoned.IsCancellationRequested);
@@ -125,7 +125,7 @@ public sealed class DownloadTests
                 return;
             abandoned = tokens.Last;
             ThreadPool.QueueUserWorkItem(_ => _timeouts.Advance(BucketRequest.IdleTimeMax));
-            released.Wait(Until.Patience, CancellationToken.None);
+            released.Wait(Until.WaitLimit, CancellationToken.None);
         }
     }
 
@@ -133,7 +133,7 @@ public sealed class DownloadTests
     public void A_slow_download_that_makes_progress_does_not_time_out()
     {
         MemoryTarget files = new();
-        BackupName name = Add(files, 1, new byte[Download.AheadBytesMax]);
+        BackupName name = Add(files, 1, new byte[BackupDownload.AheadBytesMax]);
         TokenTarget tokens = new(files);
         UnreliableTarget target = new(tokens)
         {

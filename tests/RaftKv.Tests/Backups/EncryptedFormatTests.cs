@@ -28,7 +28,7 @@ public sealed class EncryptedFormatTests
         Assert.Equal(Content(size), Decrypt(file));
         Assert.Equal(EncryptedFormat.FileBytes(size), file.Length);
         Assert.NotEqual(file[EncryptedFormat.HeaderBytes..], Encrypt(Content(size))[EncryptedFormat.HeaderBytes..]);
-        Assert.True(BackupFrames.HasEnd(new MemoryStream(file)));
+        Assert.True(BackupFrames.HasFinalFrame(new MemoryStream(file)));
     }
 
     [Fact]

@@ -123,12 +123,12 @@ public sealed class LineageTests
         BackupEntryWriter entries = new();
         for (long revision = name.From + 1; revision <= name.Revision; revision++)
         {
-            entries.Version(new StoredVersion
+            entries.WriteVersion(new StoredVersion
             {
                 Key = "key"u8, Value = Encoding.UTF8.GetBytes(value), Revision = revision, Order = 0, CreateRevision = 1, Version = revision,
             });
         }
-        entries.End(name.Revision);
+        entries.WriteEnd(name.Revision);
         target.Files[name] = [.. BackupFrames.Write(name, [entries.Written]).SelectMany(piece => piece.ToArray())];
         return name;
     }

@@ -48,7 +48,7 @@ public sealed class NarrowLinkTests
         {
             (Time, _job) = (_time, new BackupJob(this, BackupKeys.None, null!, new DedicatedThreads(_time)));
             _job.Start(() => WriteAsync("file", new MemoryStream(new byte[bytes]), default));
-            return _job.Running!;
+            return _job.Completion!;
         }
 
         protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => RequestAsync(
@@ -57,7 +57,7 @@ public sealed class NarrowLinkTests
             {
                 request.Body(content).CopyTo(Stream.Null);
                 _time.Advance(responseTime(content.Count));
-                Stalls.Add(_job!.Stalled);
+                Stalls.Add(_job!.TimeSinceProgress);
                 request.Token.ThrowIfCancellationRequested();
                 return Task.FromResult(true);
             },

@@ -81,7 +81,7 @@ public sealed class RemainingTimeTests
     }
 
     private static async Task<TimeSpan> RemainingAsync(KeyValueStore store, string key) =>
-        (await store.Leases.GetAsync((await Patient.AskAsync(() => store.GetAsync(key)))!.Lease))!.Remaining;
+        (await store.Leases.GetAsync((await Patient.QueryAsync(() => store.GetAsync(key)))!.Lease))!.Remaining;
 
     private async Task AdvanceAsync(KeyValueStore store, TimeSpan time)
     {

@@ -200,7 +200,7 @@ public sealed class RestoreTests
     [InlineData("cut", "is cut off")]
     [InlineData("changed", "is damaged")]
     [InlineData("deleted", "lacks the file")]
-    public async Task A_damaged_file_is_reported_with_the_last_restorable_revision(string harm, string said)
+    public async Task A_damaged_file_is_reported_with_the_last_restorable_revision(string harm, string output)
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -219,7 +219,7 @@ public sealed class RestoreTests
 
         string message = (await Assert.ThrowsAsync<RaftKvException>(() => site.RestoreAsync(site.Newest))).Message;
 
-        Assert.All([said, Path.GetFileName(file).Split('-')[4], "can be restored is revision 2 "],
+        Assert.All([output, Path.GetFileName(file).Split('-')[4], "can be restored is revision 2 "],
             part => Assert.Contains(part, message, StringComparison.Ordinal));
         Assert.Equal("0", (await (await site.RestoreAsync(site.Newest with { Revision = 2 })).GetAsync("key"))!.ValueText);
         BackupReport report = BackupReport.Examine(site.Newest);

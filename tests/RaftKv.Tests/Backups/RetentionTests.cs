@@ -81,7 +81,7 @@ public sealed class RetentionTests
     [Fact]
     public void Beyond_the_limit_the_oldest_unplanned_backups_are_deleted_with_their_changes()
     {
-        IEnumerable<BackupName> outdated = Outdated([1, .. Enumerable.Repeat(0L, Retention.UnplannedMax + 2)], recordedGeneration: 1);
+        IEnumerable<BackupName> outdated = Outdated([1, .. Enumerable.Repeat(0L, BackupRetention.UnplannedMax + 2)], recordedGeneration: 1);
 
         Assert.Equal([2, 2, 3, 3], outdated.Select(file => file.Revision).Order());
     }
@@ -110,7 +110,7 @@ public sealed class RetentionTests
         BackupName[] fulls =
             [.. generations.Select((generation, at) => new BackupName(1, default, 0, at + 1, BackupName.FullId(generation, at << 2), 0))];
         BackupHistory history = new(1, fulls.Concat(fulls.Select(full => full with { From = full.Revision })));
-        return Retention.Outdated(history, new BackupState { Full = fulls[^1], Generation = recordedGeneration }, keep: 2);
+        return BackupRetention.Outdated(history, new BackupState { Full = fulls[^1], Generation = recordedGeneration }, keep: 2);
     }
 
     private static Task<KeyValueStore> OpenAsync(Site site, BackupOptions backup, WallClock clock) => site.OpenAsync(new KeyValueStoreOptions

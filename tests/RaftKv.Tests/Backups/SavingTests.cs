@@ -61,7 +61,7 @@ public sealed class SavingTests
         await store.DisposeAsync();
 
         Assert.Equal(revision, RestorePoint.Find(site.Newest).Revision);
-        Assert.Equal(0, Said(site, "may be missing"));
+        Assert.Equal(0, Reported(site, "may be missing"));
     }
 
     [Theory]
@@ -75,7 +75,7 @@ public sealed class SavingTests
         // A new leader would save at once, so the ticks are long enough to keep the first one.
         Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> cluster = site.Cluster(tickMillis: 400, stopSeconds: 4);
         BackupOptions rarely = site.Backup with { Folder = null, Target = target, Interval = TimeSpan.FromHours(1) };
-        KeyValueStore[] members = await Task.WhenAll(Enumerable.Range(0, 3).Select(place => site.OpenAsync(cluster(place, rarely, null))));
+        KeyValueStore[] members = await Task.WhenAll(Enumerable.Range(0, 3).Select(location => site.OpenAsync(cluster(location, rarely, null))));
         await Until.True(() => members.All(member => member.BackupStatus!.LastGood is not null), "the first backup is saved");
         long revision = await Site.PutAsync(members[0], "key");
         KeyValueStore leader = members.Single(member => member.Leader == member.Status.NodeId);
@@ -84,7 +84,7 @@ public sealed class SavingTests
         await Task.WhenAll(members.Except([leader]).Select(follower => follower.DisposeAsync().AsTask()));
         await leader.DisposeAsync();
 
-        Assert.Equal(targetFails ? 1 : 0, Said(site, $"revisions 2 to {revision} may be missing"));
+        Assert.Equal(targetFails ? 1 : 0, Reported(site, $"revisions 2 to {revision} may be missing"));
         Assert.Equal(targetFails ? 1 : revision, RestorePoint.Find(new RestoreOptions { Target = target }).Revision);
     }
 
@@ -101,7 +101,7 @@ public sealed class SavingTests
         });
         await Site.PutAsync(store, "key");
 
-        await store.DisposeAsync().AsTask().WaitAsync(Until.Patience);
+        await store.DisposeAsync().AsTask().WaitAsync(Until.WaitLimit);
 
         Assert.Empty(target.Files);
     }
@@ -117,7 +117,7 @@ public sealed class SavingTests
 
         target.Files[full] = target.Files[full][..^9];
 
-        await Until.True(() => Said(site, "is cut off") > 0, "it is logged");
+        await Until.True(() => Reported(site, "is cut off") > 0, "it is logged");
         await Site.SavedAsync(store);
         Assert.Empty(await Site.ContentAsync(await site.RestoreAsync(new RestoreOptions { Target = target })));
     }
@@ -152,7 +152,7 @@ public sealed class SavingTests
         await Site.SavedAsync(store);
         await File.WriteAllTextAsync(Path.Combine(site.Folder, "notes-of-the-operator.full.txt"), "mine");
         await File.WriteAllTextAsync(site.Files("*.full")[0] + ".partial", "of a leader that was killed");
-        await Until.True(async () => await Site.PutAsync(store, "key") > 0 && Said(site, "saved and verified") >= 5, "five were saved");
+        await Until.True(async () => await Site.PutAsync(store, "key") > 0 && Reported(site, "saved and verified") >= 5, "five were saved");
         await Until.True(() => site.Files("*.full").Length == 2 && site.Files("*.partial").Length == 0, "two are left");
         await Site.SavedAsync(store);
         await store.DisposeAsync();
@@ -196,7 +196,7 @@ public sealed class SavingTests
 
         await Site.SavedAsync(await site.OpenAsync(site.Backup, directory: directory));
 
-        Assert.Equal(1, Said(site, "revisions 2 to 3 were compacted unsaved"));
+        Assert.Equal(1, Reported(site, "revisions 2 to 3 were compacted unsaved"));
         Assert.Equal([(1, 1), (3, 3)], BackupReport.Examine(site.Newest).Ranges.Select(range => (range.FirstRevision, range.LastRevision)));
         Assert.Throws<RaftKvException>(() => RestorePoint.Find(site.Newest with { Revision = lost }));
     }
@@ -205,7 +205,7 @@ public sealed class SavingTests
     [InlineData("*-1-2-*.changes", false, "lacks files")]
     [InlineData("*-1-2-*.changes", true, "is cut off")]
     [InlineData("*.full", true, "is cut off")]
-    public async Task A_deleted_or_truncated_backup_file_is_logged_and_triggers_a_full_backup(string pattern, bool isCut, string said)
+    public async Task A_deleted_or_truncated_backup_file_is_logged_and_triggers_a_full_backup(string pattern, bool isCut, string output)
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -221,7 +221,7 @@ public sealed class SavingTests
             await File.WriteAllBytesAsync(site.PathOf("cut"), (await File.ReadAllBytesAsync(path))[..^9]);
         BusyFiles.Move(isCut ? site.PathOf("cut") : path, isCut ? path : site.PathOf("gone"), overwrite: true);
 
-        await Until.True(() => Said(site, said) > 0, "it is told");
+        await Until.True(() => Reported(site, output) > 0, "it is told");
         await Site.SavedAsync(store);
         await store.DisposeAsync();
         Assert.Equal("2", (await (await site.RestoreAsync(site.Newest)).GetAsync("key"))?.ValueText);
@@ -231,7 +231,7 @@ public sealed class SavingTests
     [InlineData("full", "No space left")]
     [InlineData("hanging", "made no progress")]
     [InlineData("garbling", "was read back")]
-    public async Task A_failing_target_is_reported_and_retried_without_blocking_writes_or_compaction(string harm, string said)
+    public async Task A_failing_target_is_reported_and_retried_without_blocking_writes_or_compaction(string harm, string output)
     {
         await using Site site = new();
         MemoryTarget target = new();
@@ -251,7 +251,7 @@ public sealed class SavingTests
         for (int step = 0; step < 4; step++)
             await Site.PutAsync(store, "key", $"{step}");
 
-        await Until.True(() => store.BackupStatus!.Failure?.Contains(said, StringComparison.Ordinal) == true, "the failure is told");
+        await Until.True(() => store.BackupStatus!.Failure?.Contains(output, StringComparison.Ordinal) == true, "the failure is told");
         await Until.True(() => store.Status.CompactedRevision > good, "the history is compacted");
         Assert.Equal(good, store.BackupStatus!.Revision);
         (target.Garbles, target.BeforeWrite) = (false, static _ => Task.CompletedTask);
@@ -314,9 +314,9 @@ public sealed class SavingTests
     {
         await using Site site = new();
         Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster();
-        string FolderOf(int place) => isShared ? site.Folder : site.PathOf($"local-{place}");
+        string FolderOf(int location) => isShared ? site.Folder : site.PathOf($"local-{location}");
         KeyValueStore[] stores = await Task.WhenAll(
-            Enumerable.Range(0, 3).Select(place => site.OpenAsync(options(place, site.Backup with { Folder = FolderOf(place) }, null))));
+            Enumerable.Range(0, 3).Select(location => site.OpenAsync(options(location, site.Backup with { Folder = FolderOf(location) }, null))));
         await Site.PutAsync(stores[0], "first");
         await Task.WhenAll(stores.Select(Site.SavedAsync));
         int leader = (int)(await stores[0].WaitForLeaderAsync()).Value - 1;
@@ -349,5 +349,5 @@ public sealed class SavingTests
         Assert.Equal(own, plan.History.Between(plan.Fulls.First(), plan.Last));
     }
 
-    private static int Said(Site site, string words) => site.Log.Lines.Count(line => line.Contains(words, StringComparison.Ordinal));
+    private static int Reported(Site site, string words) => site.Log.Lines.Count(line => line.Contains(words, StringComparison.Ordinal));
 }

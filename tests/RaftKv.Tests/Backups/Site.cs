@@ -19,14 +19,14 @@ internal sealed class Site : IAsyncDisposable
 
     public LineLogger Log { get; } = new();
 
-    public BackupOptions Backup => new() { Folder = Folder, Interval = TimeSpan.FromMilliseconds(40), Timeout = Until.Patience };
+    public BackupOptions Backup => new() { Folder = Folder, Interval = TimeSpan.FromMilliseconds(40), Timeout = Until.WaitLimit };
 
     public RestoreOptions Newest => new() { Folder = Folder };
 
     /// <summary>Every key with all that the data model says of it.</summary>
     public static async Task<string[]> ContentAsync(KeyValueStore store, long revision = 0) =>
     [
-        .. (await Patient.AskAsync(() => store.RangeAsync(KeyRange.All, new RangeOptions { Revision = revision }))).Items
+        .. (await Patient.QueryAsync(() => store.RangeAsync(KeyRange.All, new RangeOptions { Revision = revision }))).Items
             .Select(pair => $"{pair.KeyText}={pair.ValueText} {pair.CreateRevision} {pair.ModRevision} {pair.Version} {pair.Lease}"),
     ];
 
@@ -38,7 +38,7 @@ internal sealed class Site : IAsyncDisposable
     }
 
     public static async Task<long> PutAsync(KeyValueStore store, string key, string value = "v") =>
-        (await Patient.AskAsync(() => store.PutAsync(key, value))).Revision;
+        (await Patient.QueryAsync(() => store.PutAsync(key, value))).Revision;
 
     public static void CopyDirectory(string from, string to)
     {
@@ -110,13 +110,13 @@ internal sealed class Site : IAsyncDisposable
         _ports.AddRange(ports);
         string[] directories = [NewDirectory(), NewDirectory(), NewDirectory()];
         Dictionary<NodeId, EndPoint> members = ports.Index().ToDictionary(one => new NodeId(one.Index + 1), one => (EndPoint)one.Item.Address);
-        return (place, backup, restore) => new KeyValueStoreOptions
+        return (location, backup, restore) => new KeyValueStoreOptions
         {
-            DataDirectory = directories[place],
-            NodeId = new NodeId(byPeers ? 1 : place + 1),
+            DataDirectory = directories[location],
+            NodeId = new NodeId(byPeers ? 1 : location + 1),
             Members = byPeers ? [] : members,
             Peers = byPeers ? string.Join(',', members.Values.Select(MemberEndPoint.Format)) : null,
-            ListenSocket = ports[place].Bind(),
+            ListenSocket = ports[location].Bind(),
             Backup = backup,
             Restore = restore,
             RequestBytesMax = requestBytes,

@@ -29,7 +29,7 @@ public sealed class SecondFormatTests
             new RecordChange { Name = "ä", IsDeletion = true, Version = 7 },
             new RecordChange { Name = "c" },
         ]),
-        new ChangeAlarmCommand(new StoreAlarm { Kind = AlarmKind.Corrupt, Member = new NodeId(3), EndsByItself = true }, isOver: false),
+        new ChangeAlarmCommand(new StoreAlarm { Kind = AlarmKind.Corrupt, Member = new NodeId(3), EndsByItself = true }, clears: false),
         new ReadLeasesCommand(3, [new LeaseReading(1, 2, 3), new LeaseReading(-1, long.MaxValue, 0)]),
     ];
 

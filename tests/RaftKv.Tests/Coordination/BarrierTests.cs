@@ -41,11 +41,11 @@ public sealed class BarrierTests
         Task frozen = new Coordinator(store, time).Barriers.SignalAndWaitAsync("b", 3, new WaitOptions { WaitTimeout = Timeout.InfiniteTimeSpan })
             .AsTask();
         await LockTests.UntilInLineAsync(member, "b", 1);
-        long place = (await store.RangeAsync(KeyRange.Prefix("b/"))).Items[0].CreateRevision;
+        long location = (await store.RangeAsync(KeyRange.Prefix("b/"))).Items[0].CreateRevision;
 
         // It stood still, and comes again by itself.
         time.Advance(TimeSpan.FromHours(1));
-        await member.UntilAsync(async () => await ParticipantsAsync(store) is [var again] && again.CreateRevision > place, "it came again");
+        await member.UntilAsync(async () => await ParticipantsAsync(store) is [var again] && again.CreateRevision > location, "it came again");
         Task second = store.Barriers.SignalAndWaitAsync("b", 3).AsTask();
         await member.UntilAsync(async () => await ParticipantsAsync(store) is [_, _], "two participants wait");
         await member.SettleAsync();
@@ -125,12 +125,12 @@ public sealed class BarrierTests
         await Task.WhenAll([.. waiting, member.Store.Barriers.SignalAndWaitAsync("b", Callers).AsTask()]);
 
         await member.SettleAsync();
-        Assert.InRange(store.Calls.Count(static call => call == "Grant"), 1, Admission.AdmittedMax + Callers / LocalBarrier.KeysPerLease + 1);
+        Assert.InRange(store.Calls.Count(static call => call == "Grant"), 1, WaiterAdmission.AdmittedMax + Callers / LocalBarrier.KeysPerLease + 1);
         Assert.Equal(1, store.Calls.Count(static call => call == "Watch"));
-        Assert.InRange(inFlight.Max(), 1, 2 * Admission.AdmittedMax);
+        Assert.InRange(inFlight.Max(), 1, 2 * WaiterAdmission.AdmittedMax);
         await LockTests.UntilInLineAsync(member, "b", 0);
     });
 
     private static async Task<KeyValue[]> ParticipantsAsync(KeyValueStore store) =>
-        [.. (await store.RangeAsync(KeyRange.Prefix("b/"))).Items.Where(ContenderKey.Is)];
+        [.. (await store.RangeAsync(KeyRange.Prefix("b/"))).Items.Where(ContenderKey.Matches)];
 }

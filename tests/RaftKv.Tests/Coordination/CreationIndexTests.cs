@@ -71,7 +71,7 @@ public sealed class CreationIndexTests
                 : (RangeResult)(await store.TransactAsync(Transaction.Always(Operation.Range(Queue, newest)))).Results[0];
 
             Assert.Equal($"q/new{waiter}", found.Items[0].KeyText);
-            Assert.Equal(length + (2 * (waiter + 1)), store.Reader.Index.Visited);
+            Assert.Equal(length + (2 * (waiter + 1)), store.Reader.Index.VisitedCount);
         }
     }
 
@@ -84,5 +84,5 @@ public sealed class CreationIndexTests
     }
 
     private static string Describe(Storage.Mvcc.RangeResult found) => $"{found.Count} {found.More} "
-        + string.Join(' ', found.Items.Select(Queries.Pair).Select(static pair => $"{pair.KeyText}={pair.ValueText}@{pair.ModRevision}"));
+        + string.Join(' ', found.Items.Select(Queries.ToPair).Select(static pair => $"{pair.KeyText}={pair.ValueText}@{pair.ModRevision}"));
 }

@@ -27,7 +27,7 @@ public sealed class DecoratorTests
         time.Advance(TimeSpan.FromHours(2));
 
         Assert.NotNull(await decorated.Queues.TakeAsync("mail").AsTask().WaitAsync(OneMember.RequestTime));
-        Assert.Same(time, StoreEnvironment.GivenLeaseTimeOf(decorated));
+        Assert.Same(time, StoreEnvironment.CustomLeaseTimeOf(decorated));
         Assert.Same(store.Time, StoreEnvironment.TimeOf(decorated));
     }
 

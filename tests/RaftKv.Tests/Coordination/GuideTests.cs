@@ -63,7 +63,7 @@ public sealed partial class GuideTests
             MethodInfo main = assembly.EntryPoint!.DeclaringType!.GetMethod("<Main>$", BindingFlags.Static | BindingFlags.NonPublic)!;
             // An example without await has a synchronous Main, which returns nothing.
             await Task.Run(() => (Task?)main.Invoke(null, [Array.Empty<string>()]) ?? Task.CompletedTask)
-                .WaitAsync(Node.Tests.Support.Until.Patience);
+                .WaitAsync(Node.Tests.Support.Until.WaitLimit);
 
             Assert.Equal(example.Printed, (List<string>)assembly.GetType("Console")!.GetProperty("Lines")!.GetValue(null)!);
         }

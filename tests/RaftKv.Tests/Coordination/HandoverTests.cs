@@ -15,7 +15,7 @@ public sealed class HandoverTests
     [InlineData("shared lock", "revoked", true)]
     [InlineData("election", "revoked", false)]
     [InlineData("semaphore", "revoked", false)]
-    public void A_waiter_that_has_lost_its_key_queues_again_behind_the_next_holder(string primitive, string loss, bool asksForOutcome)
+    public void A_waiter_that_has_lost_its_key_queues_again_behind_the_next_holder(string primitive, string loss, bool queriesOutcome)
     {
         StoreWorld world = new(seed: 1);
         (KeyValueStore here, KeyValueStore elsewhere) = (world.Store(world.Cluster.Nodes[0]), world.Store(world.Cluster.Nodes[1]));
@@ -33,7 +33,7 @@ public sealed class HandoverTests
         else
             world.Run(elsewhere.PutAsync(key.KeyText, "data"));
 
-        _ = asksForOutcome ? first.ReleaseAsync().AsTask() : first.DisposeAsync().AsTask();
+        _ = queriesOutcome ? first.ReleaseAsync().AsTask() : first.DisposeAsync().AsTask();
         world.Cluster.Run(Moment);
 
         Assert.False(second.IsCompleted);

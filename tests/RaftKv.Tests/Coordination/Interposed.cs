@@ -37,16 +37,16 @@ internal class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
 
     public ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        AskAsync("Put", () => store.PutAsync(key, value, options, cancellationToken));
+        QueryAsync("Put", () => store.PutAsync(key, value, options, cancellationToken));
 
     public ValueTask<KeyValue?> GetAsync(
         ReadOnlyMemory<byte> key, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
-        AskAsync("Get", () => store.GetAsync(key, options, cancellationToken));
+        QueryAsync("Get", () => store.GetAsync(key, options, cancellationToken));
 
     public async ValueTask<RangeResult> RangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
         RangeResult found =
-            await AskAsync(options?.Serializable == true ? "RangeHere" : "Range", () => store.RangeAsync(range, options, cancellationToken));
+            await QueryAsync(options?.Serializable == true ? "RangeHere" : "Range", () => store.RangeAsync(range, options, cancellationToken));
         return OmitsLeases && options is { KeysOnly: true, SortBy: not SortBy.Value }
             ? new RangeResult { Revision = found.Revision, Count = found.Count, More = found.More, Items = [.. found.Items.Select(WithoutLease)] }
             : found;
@@ -57,13 +57,13 @@ internal class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
         store.EnumerateAsync(range, options, cancellationToken);
 
     public ValueTask<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
-        AskAsync("Count", () => store.CountAsync(range, options, cancellationToken));
+        QueryAsync("Count", () => store.CountAsync(range, options, cancellationToken));
 
     public ValueTask<DeleteResult> DeleteAsync(KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
-        AskAsync("Delete", () => store.DeleteAsync(range, options, cancellationToken));
+        QueryAsync("Delete", () => store.DeleteAsync(range, options, cancellationToken));
 
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
-        AskAsync("Transact", () => store.TransactAsync(transaction, cancellationToken));
+        QueryAsync("Transact", () => store.TransactAsync(transaction, cancellationToken));
 
     public IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -75,13 +75,13 @@ internal class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
         await store.CompactAsync(revision, cancellationToken);
 
     public ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default) =>
-        AskAsync("Grant", () => store.Leases.GrantAsync(timeToLive, id, cancellationToken));
+        QueryAsync("Grant", () => store.Leases.GrantAsync(timeToLive, id, cancellationToken));
 
     public ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default) =>
-        AskAsync("KeepAlive", () => store.Leases.KeepAliveAsync(id, cancellationToken));
+        QueryAsync("KeepAlive", () => store.Leases.KeepAliveAsync(id, cancellationToken));
 
     public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>
-        await AskAsync("Revoke", async () =>
+        await QueryAsync("Revoke", async () =>
         {
             await store.Leases.RevokeAsync(id, cancellationToken);
             return true;
@@ -102,13 +102,13 @@ internal class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
         _ => 0,
     };
 
-    private async ValueTask<T> AskAsync<T>(string call, Func<ValueTask<T>> ask)
+    private async ValueTask<T> QueryAsync<T>(string call, Func<ValueTask<T>> query)
     {
         Calls.Enqueue(call);
         await Before(call);
-        T answer = await ask();
-        Interlocked.Add(ref _keysReturned, CountKeys(answer));
+        T response = await query();
+        Interlocked.Add(ref _keysReturned, CountKeys(response));
         await After(call);
-        return answer;
+        return response;
     }
 }

@@ -9,7 +9,7 @@ public sealed class LockRoundsTests
 {
     private const int RoundsAtOnce = 4;
 
-    private static readonly TimeSpan RoundPatience = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan RoundTimeout = TimeSpan.FromMinutes(10);
 
     [Fact]
     public async Task A_lock_stays_exclusive_across_processes_while_holders_are_killed_and_frozen()
@@ -26,7 +26,7 @@ public sealed class LockRoundsTests
         Task<string> errors = run.StandardError.ReadToEndAsync();
         try
         {
-            await run.WaitForExitAsync(TestContext.Current.CancellationToken).WaitAsync(RoundPatience * rounds);
+            await run.WaitForExitAsync(TestContext.Current.CancellationToken).WaitAsync(RoundTimeout * rounds);
         }
         finally
         {

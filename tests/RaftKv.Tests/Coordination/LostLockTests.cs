@@ -112,13 +112,13 @@ public sealed class LostLockTests
         LockOptions patient = new() { TimeToLive = TimeSpan.FromMinutes(10), WaitTimeout = Timeout.InfiniteTimeSpan };
         Task<LockHandle> waiting = new Coordinator(store, time).Locks.AcquireAsync("job", patient).AsTask();
         await LockTests.UntilInLineAsync(member, "job", 2);
-        long place = await NewestAsync(store);
+        long location = await NewestAsync(store);
 
         time.Advance(TimeSpan.FromHours(1));
-        await member.UntilAsync(async () => await NewestAsync(store) > place, "it stands in the line again");
+        await member.UntilAsync(async () => await NewestAsync(store) > location, "it stands in the line again");
         await held.DisposeAsync();
 
-        Assert.True((await waiting).FencingToken > place);
+        Assert.True((await waiting).FencingToken > location);
     });
 
     [Fact]

@@ -23,7 +23,7 @@ public sealed class SemaphoreTests
             // The first holders stay until the semaphore is full, which proves that they hold it together.
             if (now == 3)
                 full.TrySetResult();
-            await full.Task.WaitAsync(Until.Patience);
+            await full.Task.WaitAsync(Until.WaitLimit);
             await member.Store.PutAsync("k", $"{i}");
             Interlocked.Decrement(ref inside);
         }));
@@ -79,12 +79,12 @@ public sealed class SemaphoreTests
         Semaphores semaphores = new Coordinator(store, new ManualTime()).Semaphores;
         Task<SemaphoreHandle> AcquireAsync() => semaphores.AcquireAsync("s", 2, LockTests.TenMinutes).AsTask();
         SemaphoreHandle[] held = [await AcquireAsync(), await AcquireAsync()];
-        Task<SemaphoreHandle>[] places = [.. Enumerable.Range(0, 30).Select(_ => AcquireAsync())];
-        await member.UntilAsync(() => store.Calls.Count(call => call == "Watch") == places.Length, "all wait");
+        Task<SemaphoreHandle>[] locations = [.. Enumerable.Range(0, 30).Select(_ => AcquireAsync())];
+        await member.UntilAsync(() => store.Calls.Count(call => call == "Watch") == locations.Length, "all wait");
 
         store.Calls.Clear();
         await held[0].DisposeAsync();
-        await Task.WhenAny(places);
+        await Task.WhenAny(locations);
         await member.UntilAsync(() => store.Calls.Contains("Watch"), "the next one looks at all who hold it");
         await member.SettleAsync();
         Assert.Equal(["RangeHere", "RangeHere", "Transact", "Transact", "Watch"], store.Calls.Order(StringComparer.Ordinal));

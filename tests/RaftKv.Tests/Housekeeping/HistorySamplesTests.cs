@@ -11,9 +11,9 @@ public sealed class HistorySamplesTests
         HistorySamples samples = new(TimeSpan.FromSeconds(160));
         for (int second = 0; second < 2000; second++)
         {
-            samples.Take(TimeSpan.FromSeconds(second), revision: 1000 + second);
+            samples.Record(TimeSpan.FromSeconds(second), revision: 1000 + second);
 
-            Assert.InRange(samples.Old, second < 160 ? 0 : 1000 + second - 170, Math.Max(0, 1000 + second - 160));
+            Assert.InRange(samples.ExpiredRevision, second < 160 ? 0 : 1000 + second - 170, Math.Max(0, 1000 + second - 160));
         }
     }
 }

@@ -38,9 +38,9 @@ public sealed class OutageTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_key_that_expired_while_all_members_were_paused_is_neither_read_nor_redeemed(bool asksLeader)
+    public void A_key_that_expired_while_all_members_were_paused_is_neither_read_nor_redeemed(bool queriesLeader)
     {
-        KeyValueStore store = PutToken(asksLeader ? Cluster.Leader! : Followers()[0], seconds: 3);
+        KeyValueStore store = PutToken(queriesLeader ? Cluster.Leader! : Followers()[0], seconds: 3);
         List<SimulatedNode> all = [.. Cluster.Nodes];
         all.ForEach(static node => node.Pause());
         Cluster.Run(12 * Second);

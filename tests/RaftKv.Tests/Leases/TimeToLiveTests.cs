@@ -65,7 +65,7 @@ public sealed class TimeToLiveTests
     {
         await using KeyValueStore store = await OpenAsync();
         SharedLeases leases = new(store.Leases, isClockWrong ? new ManualTime() : _time);
-        await leases.TakeAsync(Put, isNew: false, default);
+        await leases.TakeAsync(Put, forceNew: false, default);
         _time.Advance(isClockWrong ? Minute * 0.9 : default);
 
         long lease = await leases.WriteAsync([Put], async ids =>

@@ -37,10 +37,10 @@ public sealed class ApplyMemoryTests : IDisposable
         bool SampleHeap()
         {
             if (++calls % 100 == 2)
-                heap.Look();
+                heap.Inspect();
             return false;
         }
-        _machine.Settings = new() { IsGivenUp = SampleHeap };
+        _machine.Settings = new() { IsAbandoned = SampleHeap };
 
         Apply(how == "revoke" ? new RevokeLeaseCommand(Lease) : new OperationCommand(Operation.Delete(KeyRange.All)));
         Apply(Put("one more", 1));
@@ -48,7 +48,7 @@ public sealed class ApplyMemoryTests : IDisposable
         while (_machine.Store.CompactionPending)
             _machine.Store.Tidy(stepsMax: 100_000);
 
-        heap.Look();
+        heap.Inspect();
         Assert.InRange(heap.Growth, 0, 8 * Megabyte);
         using MvccReadTransaction view = _machine.Store.BeginRead();
         Assert.Equal(1, view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], CountOnly = true }).Count);
@@ -88,7 +88,7 @@ public sealed class ApplyMemoryTests : IDisposable
     public void A_batch_applies_all_commands_but_builds_responses_only_up_to_its_size_limit()
     {
         Apply(Put("k", Megabyte));
-        _machine.Settings = new() { AnswerBytesMax = 3 * Megabyte };
+        _machine.Settings = new() { ResponseBytesMax = 3 * Megabyte };
         PutOptions withPrevious = new() { ReturnPrevious = true };
         StoreCommand put = new OperationCommand(Operation.Put("k"u8.ToArray(), new byte[Megabyte], withPrevious));
 

@@ -7,5 +7,5 @@ internal sealed class HeapPeak
 
     public long Growth { get; private set; }
 
-    public void Look() => Growth = Math.Max(Growth, GC.GetTotalMemory(forceFullCollection: true) - _before);
+    public void Inspect() => Growth = Math.Max(Growth, GC.GetTotalMemory(forceFullCollection: true) - _before);
 }

@@ -110,8 +110,8 @@ public sealed class HistoryBytesTests
             "the bound is known");
         Assert.Equal(isBounded, await store.Records.GetAsync(PredatesPeers) is null);
 
-        await store.Records.ChangeAsync([store.History.Policy.BoundForObjects(usedBytes: 0)!]);
-        await Until.True(() => store.History.Policy.ReadBound() == 256 * Megabyte, "an object or an integration has bounded the small store");
+        await store.Records.ChangeAsync([store.History.Policy.CreateObjectsLimitRecord(usedBytes: 0)!]);
+        await Until.True(() => store.History.Policy.ReadLimit() == 256 * Megabyte, "an object or an integration has bounded the small store");
     }
 
     [Theory]
@@ -131,7 +131,7 @@ public sealed class HistoryBytesTests
 
         await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
 
-        Assert.Equal(0, store.History.Policy.ReadBound());
+        Assert.Equal(0, store.History.Policy.ReadLimit());
         await Until.True(async () => await store.Records.GetAsync(PredatesPeers) is not null, "the decision is recorded");
     }
 
@@ -158,8 +158,8 @@ public sealed class HistoryBytesTests
 
         await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
 
-        Assert.Equal(256 * Megabyte, store.History.Policy.ReadBound());
-        Assert.Null(store.History.Policy.DueRecord);
+        Assert.Equal(256 * Megabyte, store.History.Policy.ReadLimit());
+        Assert.Null(store.History.Policy.PendingRecord);
     }
 
     private static KeyValueStoreOptions WithPeers(TemporaryFolder folder, IPEndPoint address) =>

@@ -62,10 +62,10 @@ public sealed class TransientKeysTests
         Assert.Equal(before, member.Store.Hash(revision));
     }
 
-    private static StoreCommand Draw(SplittableRandom random, int place) => random.Next(40) switch
+    private static StoreCommand Draw(SplittableRandom random, int location) => random.Next(40) switch
     {
         0 => new OperationCommand(Operation.Delete(KeyRange.All)),
-        1 => new CompactCommand(place / 2),
+        1 => new CompactCommand(location / 2),
         2 or 3 => new OperationCommand(Operation.Delete($"c/{random.Next(20)}")),
         _ => Put($"{(random.Chance(0.7) ? "c" : "d")}/{random.Next(20)}", random.Chance(0.5) ? 1 + random.Next(100) : 5000),
     };

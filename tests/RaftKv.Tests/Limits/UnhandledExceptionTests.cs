@@ -18,7 +18,7 @@ public sealed class UnhandledExceptionTests
     {
         KeyValueStoreOptions options = new() { Storage = new SimulatedDisk(new SplittableRandom(1)).Root };
         KeyValueStateMachine? machine = null;
-        RaftNode node = await RaftNode.StartAsync(options.ForNode(), directory => machine = KeyValueStateMachine.Open(directory, options));
+        RaftNode node = await RaftNode.StartAsync(options.ToNodeOptions(), directory => machine = KeyValueStateMachine.Open(directory, options));
         await using KeyValueStore store = KeyValueStore.Over(node, machine!, options);
 
         using ITimer? timer = where == "timer" ? node.Time.CreateTimer(_ => throw Broken, null, TimeSpan.Zero, Timeout.InfiniteTimeSpan) : null;

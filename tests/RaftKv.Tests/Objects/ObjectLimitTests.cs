@@ -70,7 +70,7 @@ public sealed partial class ObjectLimitTests
 
         Assert.Equal(isCompressible ? null : RaftKvError.NoSpace, (failure as RaftKvException)?.Error);
         Assert.Equal(isCompressible, bank.Warning?.Contains("Raise StoreBytesMax", StringComparison.Ordinal) != true);
-        Assert.Equal(0, new ObjectReader(member.Store.Objects.Reader, Keys).ReadStrayChunks());
+        Assert.Equal(0, new ObjectReader(member.Store.Objects.Reader, Keys).ReadOrphanChunkRevision());
         await member.PutAsync("still writable");
         await bank.ExecuteAsync(new Grow(1, isCompressible));
         Assert.Equal((5 << 20) + 2, await Open(member.Store).QueryAsync(state => state.Notes.Sum(note => note.Length)));

@@ -27,7 +27,7 @@ public sealed class ObjectOutcomeTests
         await Task.WhenAll(replicas.Select(replica => ReadAsync(replica).AsTask()));
         using ManualResetEventSlim free = new();
         TaskCompletionSource held = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        Task<bool> slow = replicas[0].QueryAsync(_ => held.TrySetResult() && free.Wait(Until.Patience)).AsTask();
+        Task<bool> slow = replicas[0].QueryAsync(_ => held.TrySetResult() && free.Wait(Until.WaitLimit)).AsTask();
         await held.Task;
 
         Task rejected = PostAsync(replicas[0], 0, PostingKind.Rejected).AsTask();
@@ -186,7 +186,7 @@ public sealed class ObjectOutcomeTests
         await using OneMember member = await OneMember.OpenAsync(storeBytesMax: 16 << 20);
         using (ReplicatedObject<Journal> first = Fixed.Open(member.Store))
             await PostAsync(first, 1);
-        await member.Store.TransactAsync(Entry(Keys.Entry(seen: 1, id: 1), new Posting(2, PostingKind.Disputed)));
+        await member.Store.TransactAsync(Entry(Keys.Entry(seenRevision: 1, id: 1), new Posting(2, PostingKind.Disputed)));
         using ReplicatedObject<Journal> running = Fixed.Open(member.Store);
         await Until.True(async () => await running.QueryAsync(journal => journal.Ids.Count, serializable: true) == 2, "the command is applied");
         await Assert.ThrowsAsync<RaftKvException>(async () =>

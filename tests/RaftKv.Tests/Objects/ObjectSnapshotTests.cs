@@ -63,7 +63,7 @@ public sealed class ObjectSnapshotTests
             await bank.ExecuteAsync(new Note("early"));
         await bank.SnapshotAsync();
         long snapshot = SnapshotHeader.Read((await member.Store.GetAsync(Keys.Header.Start))!).Revision;
-        byte[] key = Keys.Entry(seen: 3, id: 1);
+        byte[] key = Keys.Entry(seenRevision: 3, id: 1);
         ReadOnlyMemory<byte> late = new ObjectEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Write(key, isTransient: true);
         await member.Store.TransactAsync(Transaction.Always(Operation.Put(key, late), Operation.Put(Keys.Counter.Start, default)));
 
@@ -109,8 +109,8 @@ public sealed class ObjectSnapshotTests
                 return member.Store.History.BytesMax == 256 << 20;
             },
             "the bound holds once the store is large");
-        Assert.Null(member.Store.History.Policy.BoundForObjects(usedBytes: 64 << 20));
-        Assert.Null(keeping.History.Policy.BoundForObjects(usedBytes: 0));
+        Assert.Null(member.Store.History.Policy.CreateObjectsLimitRecord(usedBytes: 64 << 20));
+        Assert.Null(keeping.History.Policy.CreateObjectsLimitRecord(usedBytes: 0));
     }
 
     [Fact]
@@ -235,7 +235,7 @@ public sealed class ObjectSnapshotTests
     private static bool Hold(ManualResetEventSlim held, ManualResetEventSlim free)
     {
         held.Set();
-        return free.Wait(Until.Patience);
+        return free.Wait(Until.WaitLimit);
     }
 
     // Replicas do it themselves, but only after the time of a request.

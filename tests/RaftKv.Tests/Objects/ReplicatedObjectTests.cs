@@ -159,7 +159,7 @@ public sealed class ReplicatedObjectTests
         await store.StartAsync();
 
         Assert.Equal((RaftKvError.NotOpen, WriteOutcome.NotApplied), (early.Error, early.Outcome));
-        Assert.Equal(0, await Patient.AskAsync(() => bank.QueryAsync(state => state.Notes.Count)));
+        Assert.Equal(0, await Patient.QueryAsync(() => bank.QueryAsync(state => state.Notes.Count)));
     }
 
     [Fact]
@@ -219,7 +219,7 @@ public sealed class ReplicatedObjectTests
             "0101F8B4366501026162", Convert.ToHexString(new ObjectEntry { Commands = ["ab"u8.ToArray()] }.Write("k"u8, isTransient: true).Span));
         Assert.Equal(
             "01006A71B8B6000500000000000000",
-            Convert.ToHexString(new ObjectEntry { Commands = [], Follows = 5 }.Write("k"u8, isTransient: false).Span));
+            Convert.ToHexString(new ObjectEntry { Commands = [], PreviousCheckpoint = 5 }.Write("k"u8, isTransient: false).Span));
         Assert.Equal(
             "0100E556256005000000000000000300000000000000AC020107",
             Convert.ToHexString(new SnapshotHeader { Revision = 5, Count = 3, Length = 300, Hash = new byte[] { 7 } }.Write("k"u8).Span));

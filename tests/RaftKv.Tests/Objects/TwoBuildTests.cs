@@ -25,14 +25,14 @@ public sealed class TwoBuildTests : IDisposable
             await UntilReadAsync(replica);
         int payments = 0;
         for (int i = 0; i < 36; i++)
-            payments += await AskAsync(replicas[0], "pay") == "True" ? 1 : 0;
-        Assert.Equal("True", await AskAsync(replicas[0], "deposit"));
+            payments += await QueryAsync(replicas[0], "pay") == "True" ? 1 : 0;
+        Assert.Equal("True", await QueryAsync(replicas[0], "deposit"));
 
         await KillAsync(replicas[0]);
 
         // If the last payment succeeded, the others may need the fixed build once more.
         string expected = $"{payments} payments, 1 deposits";
-        string survivor = await AskAsync(replicas[1], "read");
+        string survivor = await QueryAsync(replicas[1], "read");
         Assert.True(survivor == expected || survivor.StartsWith(nameof(RaftKvException), StringComparison.Ordinal), $"{survivor}, not {expected}");
         replicas[0] = Start(repaired, 0);
         foreach (Process replica in replicas)
@@ -56,16 +56,16 @@ public sealed class TwoBuildTests : IDisposable
         return process.WaitForExitAsync();
     }
 
-    private static async Task<string> AskAsync(Process replica, string request)
+    private static async Task<string> QueryAsync(Process replica, string request)
     {
         await replica.StandardInput.WriteLineAsync(request);
-        return await replica.StandardOutput.ReadLineAsync().WaitAsync(Until.Patience) ?? throw new EndOfStreamException("The replica has ended.");
+        return await replica.StandardOutput.ReadLineAsync().WaitAsync(Until.WaitLimit) ?? throw new EndOfStreamException("The replica has ended.");
     }
 
     private static async Task<string> UntilReadAsync(Process replica)
     {
         string read = "";
-        await Until.True(async () => (read = await AskAsync(replica, "read")).EndsWith("deposits", StringComparison.Ordinal), "the replica serves");
+        await Until.True(async () => (read = await QueryAsync(replica, "read")).EndsWith("deposits", StringComparison.Ordinal), "the replica serves");
         return read;
     }
 

@@ -19,8 +19,8 @@ public sealed class ConnectionTests
         {
             await plain.ConnectAsync(replicas.AddressOf(1));
             await plain.SendAsync("RKS1"u8.ToArray());
-            byte[] said = new byte[1024];
-            Assert.Contains("it does not speak TLS", Encoding.UTF8.GetString(said, 0, await plain.ReceiveAsync(said)), StringComparison.Ordinal);
+            byte[] output = new byte[1024];
+            Assert.Contains("it does not speak TLS", Encoding.UTF8.GetString(output, 0, await plain.ReceiveAsync(output)), StringComparison.Ordinal);
         }
         replicas.Secret = "another secret of the cluster";
         foreach (string? previous in (string?[])[Old, null])
@@ -45,7 +45,7 @@ public sealed class ConnectionTests
         await replicas.StartAsync("d", 4);
         await replicas.StartAsync("e", 5);
         await replicas.UntilOneClusterAsync();
-        int[] ports = [.. Enumerable.Range(1, 5).Select(place => replicas.AddressOf(place).Port)];
+        int[] ports = [.. Enumerable.Range(1, 5).Select(location => replicas.AddressOf(location).Port)];
         int Accepted() => IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpConnections()
             .Count(connection => connection.State == TcpState.Established && ports.Contains(connection.LocalEndPoint.Port));
 

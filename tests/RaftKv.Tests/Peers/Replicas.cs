@@ -13,7 +13,7 @@ internal sealed class Replicas : IPeerSource, IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();
     private readonly ConcurrentDictionary<int, ReservedPort> _ports = new();
-    private readonly ConcurrentDictionary<string, (KeyValueStore Store, int Place)> _running = new();
+    private readonly ConcurrentDictionary<string, (KeyValueStore Store, int Location)> _running = new();
     private readonly ConcurrentDictionary<string, LineLogger> _logs = new();
 
     /// <summary>Places that discovery shows although nobody runs there.</summary>
@@ -43,14 +43,14 @@ internal sealed class Replicas : IPeerSource, IAsyncDisposable
 
     public string DirectoryOf(string name) => Path.Combine(_folder.Path, name);
 
-    public IPEndPoint AddressOf(int place) => _ports.GetOrAdd(place, static _ => new ReservedPort()).Address;
+    public IPEndPoint AddressOf(int location) => _ports.GetOrAdd(location, static _ => new ReservedPort()).Address;
 
     public Task<IReadOnlyList<EndPoint>> FindAsync(CancellationToken cancellationToken) => IsDown
         ? throw new InvalidOperationException("The registry is down.")
-        : Task.FromResult<IReadOnlyList<EndPoint>>([.. _running.Values.Select(static one => one.Place).Concat(Stale).Select(AddressOf)]);
+        : Task.FromResult<IReadOnlyList<EndPoint>>([.. _running.Values.Select(static one => one.Location).Concat(Stale).Select(AddressOf)]);
 
     /// <summary>Starts a replica on the directory of its name, at the address of a place.</summary>
-    public async Task<KeyValueStore> StartAsync(string name, int place)
+    public async Task<KeyValueStore> StartAsync(string name, int location)
     {
         if (Secret is not null)
             Requires.Tls();
@@ -59,7 +59,7 @@ internal sealed class Replicas : IPeerSource, IAsyncDisposable
             DataDirectory = DirectoryOf(name),
             ClusterId = ClusterId,
             PeerSource = this,
-            ListenSocket = _ports.GetOrAdd(place, static _ => new ReservedPort()).Bind(),
+            ListenSocket = _ports.GetOrAdd(location, static _ => new ReservedPort()).Bind(),
             MayFound = MayFound,
             Voters = Voters,
             SharedSecret = Secret,
@@ -71,7 +71,7 @@ internal sealed class Replicas : IPeerSource, IAsyncDisposable
             LogSegmentBytes = 64 * 1024,
             LoggerFactory = _logs[name] = new LineLogger(),
         });
-        _running[name] = (store, place);
+        _running[name] = (store, location);
         return store;
     }
 
@@ -89,14 +89,14 @@ internal sealed class Replicas : IPeerSource, IAsyncDisposable
             await one.Store.DisposeAsync();
     }));
 
-    public Task PutAsync(string name, string key, string value) => Patient.AskAsync(() => this[name].PutAsync(key, value));
+    public Task PutAsync(string name, string key, string value) => Patient.QueryAsync(() => this[name].PutAsync(key, value));
 
-    public async Task<string?> GetAsync(string name, string key) => (await Patient.AskAsync(() => this[name].GetAsync(key)))?.ValueText;
+    public async Task<string?> GetAsync(string name, string key) => (await Patient.QueryAsync(() => this[name].GetAsync(key)))?.ValueText;
 
     /// <summary>Until each that runs has a leader, and all that run on record at their addresses.</summary>
     public Task UntilOneClusterAsync() => Until.True(
         () => _running.Values.All(one => one.Store.Leader is not null && _running.Values.All(other => one.Store.Members.List()
-            .Any(member => member.NodeId == other.Store.Status.NodeId && AddressOf(other.Place).Equals(member.Address)))),
+            .Any(member => member.NodeId == other.Store.Status.NodeId && AddressOf(other.Location).Equals(member.Address)))),
         "all replicas are members");
 
     public async Task<string> LeaderAsync()
@@ -107,7 +107,7 @@ internal sealed class Replicas : IPeerSource, IAsyncDisposable
     }
 
     /// <summary>Waits for a line of a replica's log that has all the parts, and returns it.</summary>
-    public async Task<string> SaysAsync(string name, params string[] parts)
+    public async Task<string> ReportsAsync(string name, params string[] parts)
     {
         bool Fits(string line) => parts.All(part => line.Contains(part, StringComparison.Ordinal));
         await Until.True(() => _logs[name].Lines.Any(Fits), $"{name} says '{string.Join("', '", parts)}'");

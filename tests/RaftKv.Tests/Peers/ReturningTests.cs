@@ -72,7 +72,7 @@ public sealed class ReturningTests
             Listen = replicas.AddressOf(number),
             LogSegmentBytes = 64 * 1024,
         })));
-        await Patient.AskAsync(() => listed[0].PutAsync("key", "value"));
+        await Patient.QueryAsync(() => listed[0].PutAsync("key", "value"));
         await Task.WhenAll(listed.Select(static store => store.DisposeAsync().AsTask()));
 
         await Task.WhenAll(Enumerable.Range(1, 4).Select(number => replicas.StartAsync($"r{number}", number + 1)));
@@ -89,7 +89,7 @@ public sealed class ReturningTests
         KeyValueStore learner = await replicas.StartAsync("d", 4);
         await replicas.UntilOneClusterAsync();
 
-        await Patient.AskAsync(async () =>
+        await Patient.QueryAsync(async () =>
         {
             await replicas["a"].Members.RemoveAsync(learner.Status.NodeId);
             return true;
@@ -114,7 +114,7 @@ public sealed class ReturningTests
         await replicas.StopAsync(leader);
         await Task.WhenAll(replicas.StartAsync(others[0], 4), replicas.StartAsync(others[1], 5));
         await replicas.PutAsync(others[0], "key", "later");
-        await Patient.AskAsync(async () =>
+        await Patient.QueryAsync(async () =>
         {
             await replicas[others[0]].Members.RemoveAsync(number);
             return true;
@@ -133,7 +133,7 @@ public sealed class ReturningTests
         await using Replicas replicas = new();
         await replicas.FoundAsync();
         using MemoryStream backup = new();
-        await Patient.AskAsync(async () =>
+        await Patient.QueryAsync(async () =>
         {
             backup.SetLength(0);
             return await replicas["a"].BackupAsync(backup);
@@ -151,8 +151,8 @@ public sealed class ReturningTests
 
         await Task.WhenAll(replicas.StartAsync("restored", 4), replicas.StartAsync("a", 1));
 
-        await replicas.SaysAsync("a", "two different clusters");
-        await replicas.SaysAsync("restored", "two different clusters");
+        await replicas.ReportsAsync("a", "two different clusters");
+        await replicas.ReportsAsync("restored", "two different clusters");
         Assert.Equal("value", await replicas.GetAsync("restored", "key"));
         Assert.Single(replicas["restored"].Members.List());
         Assert.Null(replicas["a"].Leader);
@@ -176,7 +176,7 @@ public sealed class ReturningTests
 
         await replicas.StartAsync("copy", 4);
 
-        await replicas.SaysAsync("copy", "a data directory were copied", $"{replicas.AddressOf(3)}");
+        await replicas.ReportsAsync("copy", "a data directory were copied", $"{replicas.AddressOf(3)}");
         await replicas.PutAsync("c", "key", "later");
         await Until.True(
             () => replicas["a"].Members.List().Any(member => member.NodeId == original.Status.NodeId && replicas.AddressOf(3).Equals(member.Address)),

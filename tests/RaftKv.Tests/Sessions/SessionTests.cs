@@ -107,10 +107,10 @@ public sealed class SessionTests : IDisposable
     [Fact]
     public void Writes_beyond_the_response_cache_of_a_session_are_still_reported_as_applied()
     {
-        const int AnswerBytes = 900;
-        const int Writes = (int)(SessionTable.AnswerBytesMax / AnswerBytes) + 1;
+        const int ResponseBytes = 900;
+        const int Writes = (int)(SessionTable.ResponseBytesMax / ResponseBytes) + 1;
         Operation read = Operation.Nested(Transaction.When().Then(Operation.Get("k"), Operation.Put("other", "v")));
-        Apply(Operation.Put("k", new string('x', AnswerBytes)), new SessionStamp(7, 0, 1, IsNew: true));
+        Apply(Operation.Put("k", new string('x', ResponseBytes)), new SessionStamp(7, 0, 1, IsNew: true));
         for (int slot = 1; slot <= Writes; slot++)
             Apply(read, new SessionStamp(7, slot, 1, IsNew: false));
 

@@ -24,12 +24,12 @@ internal sealed class MemoryTransport(TransportSetup setup, ConcurrentDictionary
         return new MemoryTransport(setup, network);
     };
 
-    public void Send(Message message) => Tell(message.To, other => other.ReceiveAsync([message], CancellationToken.None).AsTask());
+    public void Send(Message message) => Report(message.To, other => other.ReceiveAsync([message], CancellationToken.None).AsTask());
 
     public void Announce(GroupId group, LogIndex applied)
     {
         foreach (NodeId peer in network.Keys.Where(peer => peer != setup.NodeId))
-            Tell(peer, other => other.PeerApplied(setup.NodeId, group, applied));
+            Report(peer, other => other.PeerApplied(setup.NodeId, group, applied));
     }
 
     public void Flush()
@@ -40,11 +40,11 @@ internal sealed class MemoryTransport(TransportSetup setup, ConcurrentDictionary
     {
     }
 
-    public void SendMembers(NodeId to, MemberNotice notice) => Tell(to, other => other.MembersHeard(setup.NodeId, notice));
+    public void SendMembers(NodeId to, MemberNotice notice) => Report(to, other => other.MembersHeard(setup.NodeId, notice));
 
-    public void SendRepair(NodeId to, RepairNotice notice) => Tell(to, other => other.RepairHeard(setup.NodeId, notice));
+    public void SendRepair(NodeId to, RepairNotice notice) => Report(to, other => other.RepairHeard(setup.NodeId, notice));
 
-    public void SendAttestation(NodeId to, AttestationNotice notice) => Tell(to, other => other.AttestationHeard(setup.NodeId, notice));
+    public void SendAttestation(NodeId to, AttestationNotice notice) => Report(to, other => other.AttestationHeard(setup.NodeId, notice));
 
     public void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) => sink.Abort("this transport carries no state");
 
@@ -54,9 +54,9 @@ internal sealed class MemoryTransport(TransportSetup setup, ConcurrentDictionary
 
     public void Dispose() => IsClosed = true;
 
-    private void Tell(NodeId to, Action<ITransportReceiver> tell)
+    private void Report(NodeId to, Action<ITransportReceiver> report)
     {
         if (!IsClosed && network.TryGetValue(to, out TransportSetup? other))
-            _ = Task.Run(() => tell(other.Receiver));
+            _ = Task.Run(() => report(other.Receiver));
     }
 }

@@ -49,7 +49,7 @@ internal sealed class ModelStore
     private StoreResult Run(Operation operation)
     {
         Queue<bool> path = [];
-        Judge(operation, path);
+        Evaluate(operation, path);
         if (BadRevision(operation, new Queue<bool>(path)) is { } bad)
             return Refuse(bad < Compacted ? StoreStatus.Compacted : StoreStatus.FutureRevision, bad);
         _working = new SortedDictionary<byte[], KeyValue>(_states[Revision], ByteOrder);
@@ -64,27 +64,27 @@ internal sealed class ModelStore
         return Done(result);
     }
 
-    private void Judge(Operation operation, Queue<bool> path)
+    private void Evaluate(Operation operation, Queue<bool> path)
     {
         if (operation is not TransactionOperation nested)
             return;
         bool holds = nested.Transaction.Compares.All(Holds);
         path.Enqueue(holds);
         foreach (Operation inner in Branch(nested.Transaction, holds))
-            Judge(inner, path);
+            Evaluate(inner, path);
     }
 
     private bool Holds(Compare compare)
     {
         List<KeyValue> found = [.. _states[Revision].Values.Where(pair => compare.Keys.Contains(pair.Key.Span))];
         if (found.Count == 0)
-            return compare.Target != CompareTarget.Value && compare.HoldsFor(0);
+            return compare.Target != CompareTarget.Value && compare.IsSatisfiedBy(0);
         return found.TrueForAll(pair => compare.Target switch
         {
-            CompareTarget.Version => compare.HoldsFor(pair.Version),
-            CompareTarget.CreateRevision => compare.HoldsFor(pair.CreateRevision),
-            CompareTarget.ModRevision => compare.HoldsFor(pair.ModRevision),
-            _ => compare.HoldsFor(pair.Value.Span),
+            CompareTarget.Version => compare.IsSatisfiedBy(pair.Version),
+            CompareTarget.CreateRevision => compare.IsSatisfiedBy(pair.CreateRevision),
+            CompareTarget.ModRevision => compare.IsSatisfiedBy(pair.ModRevision),
+            _ => compare.IsSatisfiedBy(pair.Value.Span),
         });
     }
 
@@ -174,6 +174,6 @@ internal sealed class ModelStore
     private StoreResult Done(OperationResult? result) =>
         new() { Status = StoreStatus.Applied, Revision = Revision, CompactedRevision = Compacted, Operation = result };
 
-    private StoreResult Refuse(StoreStatus status, long asked) =>
-        new() { Status = status, Revision = Revision, CompactedRevision = Compacted, RequestedRevision = asked };
+    private StoreResult Refuse(StoreStatus status, long requested) =>
+        new() { Status = status, Revision = Revision, CompactedRevision = Compacted, RequestedRevision = requested };
 }

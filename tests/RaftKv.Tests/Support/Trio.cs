@@ -51,7 +51,7 @@ internal sealed class Trio : IAsyncDisposable
         return trio;
     }
 
-    public async Task ReopenAsync(int place) => Stores[place] = await KeyValueStore.OpenAsync(Options(place));
+    public async Task ReopenAsync(int location) => Stores[location] = await KeyValueStore.OpenAsync(Options(location));
 
     /// <summary>Waits until all members follow the same one, and returns its place. All of them run.</summary>
     public async Task<int> UntilLeaderAsync()
@@ -83,13 +83,13 @@ internal sealed class Trio : IAsyncDisposable
         "a leader hands over to the one that was named");
 
     /// <summary>Whoever leads hands over until the one that was named took it. All of them run.</summary>
-    public Task LeadAsync(int place) => Until.True(
+    public Task LeadAsync(int location) => Until.True(
         async () =>
         {
-            NodeId wanted = new(place + 1);
+            NodeId wanted = new(location + 1);
             try
             {
-                NodeId leader = await Stores[place].WaitForLeaderAsync();
+                NodeId leader = await Stores[location].WaitForLeaderAsync();
                 return leader == wanted || await Stores[(int)leader.Value - 1].TransferLeadershipAsync(wanted) == wanted;
             }
             catch (RaftKvException failure) when (IsPassing(failure))
@@ -104,14 +104,14 @@ internal sealed class Trio : IAsyncDisposable
         () => Stores.All(store => store.Status.Revision >= revision), "all members have applied what was written");
 
     /// <summary>Waits until the log of a member that runs holds fewer entries than is said.</summary>
-    public async Task UntilLogIsShorterAsync(int place, long entries)
+    public async Task UntilLogIsShorterAsync(int location, long entries)
     {
         long length = long.MaxValue;
         using MeterListener listener = new();
         listener.InstrumentPublished = (instrument, listening) =>
         {
             bool isOfMember = instrument.Meter.Tags?.ToArray() is [{ Value: string name }, { Value: long number }]
-                && (name, number) == (ClusterId, place + 1);
+                && (name, number) == (ClusterId, location + 1);
             if (isOfMember && instrument.Name == "raftkv.log.length")
                 listening.EnableMeasurementEvents(instrument);
         };
@@ -123,13 +123,13 @@ internal sealed class Trio : IAsyncDisposable
                 listener.RecordObservableInstruments();
                 return length < entries;
             },
-            $"member {place + 1} gives up the beginning of its log");
+            $"member {location + 1} gives up the beginning of its log");
     }
 
     /// <summary>Changes the store of a member that does not run.</summary>
-    public void Change(int place, Action<MvccWriteTransaction> change)
+    public void Change(int location, Action<MvccWriteTransaction> change)
     {
-        using IStorageDirectory directory = OsDirectory.Open(Path.Combine(_folder.Path, $"{place + 1}", "store"));
+        using IStorageDirectory directory = OsDirectory.Open(Path.Combine(_folder.Path, $"{location + 1}", "store"));
         using MvccStore store = MvccStore.Open(directory, new MvccOptions());
         StorePosition applied = store.Applied;
         using (MvccWriteTransaction batch = store.BeginWrite())
@@ -142,9 +142,9 @@ internal sealed class Trio : IAsyncDisposable
     }
 
     /// <summary>Damages the pages that contain a text, in the store of a member that does not run.</summary>
-    public void Damage(int place, ReadOnlySpan<byte> text)
+    public void Damage(int location, ReadOnlySpan<byte> text)
     {
-        string folder = Path.Combine(_folder.Path, $"{place + 1}", "store");
+        string folder = Path.Combine(_folder.Path, $"{location + 1}", "store");
         string path = Path.Combine(folder, MvccStore.FileName);
         byte[] content = File.ReadAllBytes(path);
         byte[] sought = text.ToArray();
@@ -157,9 +157,9 @@ internal sealed class Trio : IAsyncDisposable
     }
 
     /// <summary>Leaves the first 100 bytes of the store of a member that does not run, and names the file.</summary>
-    public string Cut(int place)
+    public string Cut(int location)
     {
-        string path = Path.Combine(_folder.Path, $"{place + 1}", "store", MvccStore.FileName);
+        string path = Path.Combine(_folder.Path, $"{location + 1}", "store", MvccStore.FileName);
         File.WriteAllBytes(path, File.ReadAllBytes(path)[..100]);
         return path;
     }
@@ -171,19 +171,19 @@ internal sealed class Trio : IAsyncDisposable
         _folder.Dispose();
     }
 
-    private KeyValueStoreOptions Options(int place) => new()
+    private KeyValueStoreOptions Options(int location) => new()
     {
-        DataDirectory = _openStorage is null ? Path.Combine(_folder.Path, $"{place + 1}") : null,
-        Storage = _openStorage?.Invoke(Path.Combine(_folder.Path, $"{place + 1}")),
+        DataDirectory = _openStorage is null ? Path.Combine(_folder.Path, $"{location + 1}") : null,
+        Storage = _openStorage?.Invoke(Path.Combine(_folder.Path, $"{location + 1}")),
         CacheBytes = _cacheBytes,
         ClusterId = ClusterId,
-        NodeId = new NodeId(place + 1),
+        NodeId = new NodeId(location + 1),
         Members = _members,
-        Listen = (IPEndPoint)_members[new NodeId(place + 1)],
+        Listen = (IPEndPoint)_members[new NodeId(location + 1)],
         TickInterval = _tickInterval,
         RequestTimeout = OneMember.RequestTime,
         StopTimeout = TimeSpan.FromSeconds(20),
-        CheckpointBytes = WithoutCheckpoints.Contains(place) ? long.MaxValue : 64 * 1024,
+        CheckpointBytes = WithoutCheckpoints.Contains(location) ? long.MaxValue : 64 * 1024,
         LogBytesKeptMax = _logBytesKeptMax,
         AttestationInterval = _attestationInterval,
         LoggerFactory = Log,

@@ -13,15 +13,15 @@ public sealed class RevisionSignalTests
         RevisionSignal signal = new();
         signal.Publish(5);
 
-        Assert.True(signal.ReachAsync(5, Cancel).IsCompletedSuccessfully);
+        Assert.True(signal.WaitForRevisionAsync(5, Cancel).IsCompletedSuccessfully);
     }
 
     [Fact]
     public async Task A_waiter_completes_only_when_its_revision_is_reached()
     {
         RevisionSignal signal = new();
-        Task<Exception?> seven = signal.ReachAsync(7, Cancel);
-        Task<Exception?> six = signal.ReachAsync(6, Cancel);
+        Task<Exception?> seven = signal.WaitForRevisionAsync(7, Cancel);
+        Task<Exception?> six = signal.WaitForRevisionAsync(6, Cancel);
 
         signal.Publish(6);
         Assert.Null(await six);
@@ -35,13 +35,13 @@ public sealed class RevisionSignalTests
     public async Task Closing_completes_current_and_future_waits_with_the_reason()
     {
         RevisionSignal signal = new();
-        Task<Exception?> waiting = signal.ReachAsync(7, Cancel);
+        Task<Exception?> waiting = signal.WaitForRevisionAsync(7, Cancel);
         ObjectDisposedException reason = new("the store");
 
         signal.Close(reason);
 
         Assert.Same(reason, await waiting);
-        Assert.Same(reason, await signal.ReachAsync(1, Cancel));
+        Assert.Same(reason, await signal.WaitForRevisionAsync(1, Cancel));
     }
 
     [Fact]
@@ -49,8 +49,8 @@ public sealed class RevisionSignalTests
     {
         RevisionSignal signal = new();
         using CancellationTokenSource cancellation = new();
-        Task cancelled = signal.ReachAsync(7, cancellation.Token);
-        Task waiting = signal.ReachAsync(7, Cancel);
+        Task cancelled = signal.WaitForRevisionAsync(7, cancellation.Token);
+        Task waiting = signal.WaitForRevisionAsync(7, Cancel);
 
         await cancellation.CancelAsync();
 

@@ -21,11 +21,11 @@ public sealed class WatchCostTests
             List<Watcher> taken = [];
             for (int i = 0; i < 3000; i++)
             {
-                index.Take(new WatchEvent { Kind = WatchEventKind.Put, Key = Bytes($"k{i * 7919 % watches:D5}/c"), Revision = 1 }, taken);
+                index.TakeMatching(new WatchEvent { Kind = WatchEventKind.Put, Key = Bytes($"k{i * 7919 % watches:D5}/c"), Revision = 1 }, taken);
                 index.Add(Assert.Single(taken));
                 taken.Clear();
             }
-            return index.Steps;
+            return index.VisitedNodes;
         }
 
         Assert.InRange(Steps(20_000), 3000, Math.Min(2 * Steps(2000), 3000 * 50));
@@ -108,7 +108,7 @@ public sealed class WatchCostTests
 
     private static long WalksOf(KeyValueStore store, int watches)
     {
-        long before = store.Watches.Reads;
+        long before = store.Watches.ReadCount;
         using WatchSet set = store.OpenWatches();
         for (int i = 0; i < watches; i++)
         {
@@ -118,7 +118,7 @@ public sealed class WatchCostTests
                 events += news.Batch!.Events.Count;
             Assert.Equal(1, events);
         }
-        return store.Watches.Reads - before;
+        return store.Watches.ReadCount - before;
     }
 
     private static Task<KeyValueStore> OpenAsync(long watchCacheBytes = 1 << 20, long budgetBytes = 0) => KeyValueStore.OpenAsync(new()

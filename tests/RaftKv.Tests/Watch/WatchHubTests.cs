@@ -24,7 +24,7 @@ public sealed class WatchHubTests
         Task<long>[] same = [.. Enumerable.Range(0, Same).Select(_ => FollowAsync(store, "same", Puts))];
         Task<long>[] others = [.. Enumerable.Range(0, Others).Select(i => FollowAsync(store, $"k{i}", 1))];
         Assert.InRange(GC.GetTotalMemory(forceFullCollection: true) - before, 0, (Same + Others) * 2048L);
-        long reads = store.Watches.Reads;
+        long reads = store.Watches.ReadCount;
 
         for (int i = 0; i < Puts; i++)
             await store.PutAsync("same", $"{i}", cancellationToken: Cancel);
@@ -32,7 +32,7 @@ public sealed class WatchHubTests
         await store.PutAsync("k7", "", cancellationToken: Cancel);
         Assert.Equal(2 + Puts, await others[7]);
 
-        Assert.InRange(store.Watches.Reads - reads, 1, Puts + 1);
+        Assert.InRange(store.Watches.ReadCount - reads, 1, Puts + 1);
         Assert.Equal(Others - 1, others.Count(watch => !watch.IsCompleted));
         await member.DisposeAsync();
         foreach (Task<long> watch in others.Where(watch => watch != others[7]))
@@ -49,7 +49,7 @@ public sealed class WatchHubTests
         long[] last = await Task.WhenAll(Enumerable.Range(0, Keys).Select(i => FollowAsync(member.Store, $"k{i}", 1, from: 2 + (i / 4))));
 
         Assert.Equal(Enumerable.Range(2, Keys).Select(revision => (long)revision), last);
-        Assert.InRange(member.Store.Watches.Reads, 1, 5);
+        Assert.InRange(member.Store.Watches.ReadCount, 1, 5);
     });
 
     [Fact]
@@ -97,19 +97,19 @@ public sealed class WatchHubTests
             if (random.Chance(0.3))
                 index.Remove(waiting[random.Next(waiting.Count)]);
         }
-        waiting.RemoveAll(watcher => watcher.Place.List is null);
+        waiting.RemoveAll(watcher => watcher.ListNode.List is null);
 
         for (int revision = 1; revision < 10; revision++)
         {
             WatchEventKind kind = random.Chance(0.5) ? WatchEventKind.Put : WatchEventKind.Delete;
             WatchEvent change = new() { Kind = kind, Key = generator.Key(), Revision = revision };
             List<Watcher> taken = [];
-            index.Take(change, taken);
+            index.TakeMatching(change, taken);
 
             List<Watcher> concerned = waiting.FindAll(
-                watcher => watcher.Keys.Contains(change.Key.Span) && watcher.Wants(change) && watcher.Next <= revision);
+                watcher => watcher.Keys.Contains(change.Key.Span) && watcher.Accepts(change) && watcher.NextRevision <= revision);
             Assert.Equal(concerned.ToHashSet(), taken.ToHashSet());
-            Assert.All(taken, watcher => Assert.Equal(revision, watcher.Next));
+            Assert.All(taken, watcher => Assert.Equal(revision, watcher.NextRevision));
             waiting.RemoveAll(concerned.Contains);
         }
     });

@@ -122,13 +122,13 @@ public sealed class WatchSetTests
 
         await member.Store.TransactAsync(Transaction.Always(Operation.Put("k0", "new"), Operation.Delete("k1")), Cancel);
 
-        string[] told = new string[options.Length];
-        for (int i = 0; i < told.Length; i++)
+        string[] reported = new string[options.Length];
+        for (int i = 0; i < reported.Length; i++)
         {
             WatchNews news = await NextAsync(watches);
-            told[news.Id] = string.Join(' ', news.Batch!.Events.Select(change => Text(change) + (change.Previous is null ? "" : "+")));
+            reported[news.Id] = string.Join(' ', news.Batch!.Events.Select(change => Text(change) + (change.Previous is null ? "" : "+")));
         }
-        Assert.Equal(["k0 k1", "k0+ k1+", "k0 k1", "k0", "k0 k1", "k1"], told);
+        Assert.Equal(["k0 k1", "k0+ k1+", "k0 k1", "k0", "k0 k1", "k1"], reported);
     }
 
     [Fact]

@@ -27,7 +27,7 @@ internal sealed class ConfigFile
         ["discovery-auth"] = "discovery-",
     };
 
-    private static readonly Dictionary<string, string> Renamed = new()
+    private static readonly Dictionary<string, string> FlagAliases = new()
     {
         ["peer-allowed-cn"] = "peer-cert-allowed-cn",
         ["peer-allowed-hostname"] = "peer-cert-allowed-hostname",
@@ -65,10 +65,10 @@ internal sealed class ConfigFile
             {
                 object document = Parse(parser, 0);
                 parser.Consume<DocumentEnd>();
-                if (document is Scalar only && IsNull(only))
+                if (document is Scalar scalar && IsNull(scalar))
                     continue;
                 foreach (string key in settings is not null && document is Dictionary<string, object> later ? [.. later.Keys] : Array.Empty<string>())
-                    _values.PassedOver.Add((key, "only the file's first document is used"));
+                    _values.Ignored.Add((key, "only the file's first document is used"));
                 settings ??= document as Dictionary<string, object>
                     ?? throw new SettingsException($"{_path} holds no settings; write them as name: value");
             }
@@ -126,12 +126,12 @@ internal sealed class ConfigFile
         HashSet<string> inherited = [];
         while (!parser.TryConsume<MappingEnd>(out _))
         {
-            Mark at = parser.Current!.Start;
+            Mark position = parser.Current!.Start;
             string key = (Parse(parser, depth) as Scalar)?.Value.Trim().ToLowerInvariant()
-                ?? throw new YamlException(at, at, "a key is not text; does the file contain an unexpanded {{ }} template?");
+                ?? throw new YamlException(position, position, "a key is not text; does the file contain an unexpanded {{ }} template?");
             object value = Parse(parser, depth);
             if (IsSecurity(key) && settings.GetValueOrDefault(key) is Dictionary<string, object> && !inherited.Remove(key))
-                throw new YamlException(at, at, $"{key} appears twice, and the first one would be ignored; merge them");
+                throw new YamlException(position, position, $"{key} appears twice, and the first one would be ignored; merge them");
             if (key != "<<")
                 settings[key] = value;
             foreach (Dictionary<string, object> merged in (key == "<<" ? value as List<object> ?? [value] : []).OfType<Dictionary<string, object>>())
@@ -150,12 +150,12 @@ internal sealed class ConfigFile
         foreach ((string key, object value) in settings)
         {
             // Old etcd sample files repeat the prefix inside the peer section, as in peer-client-cert-auth.
-            string full = section == MisspellingCheck.PeerSection && key.StartsWith(prefix, StringComparison.Ordinal) ? key : prefix + key;
-            string name = Renamed.GetValueOrDefault(full, full);
-            if (value is Scalar nothing && IsNull(nothing))
+            string fullName = section == MisspellingCheck.PeerSection && key.StartsWith(prefix, StringComparison.Ordinal) ? key : prefix + key;
+            string name = FlagAliases.GetValueOrDefault(fullName, fullName);
+            if (value is Scalar scalar && IsNull(scalar))
             {
-                if (nothing.Value.Length > 0)
-                    _values.Nulls[name] = nothing.Value;
+                if (scalar.Value.Length > 0)
+                    _values.Nulls[name] = scalar.Value;
             }
             else if (Prefixes.ContainsKey(name))
             {
@@ -165,7 +165,7 @@ internal sealed class ConfigFile
             else if (FlagTable.All.TryGetValue(name, out Flag? flag))
             {
                 // etcd ignored keys with a repeated prefix, so such a key must not override the same key without the prefix.
-                if (section != MisspellingCheck.PeerSection || full != key || !settings.ContainsKey(key[prefix.Length..]))
+                if (section != MisspellingCheck.PeerSection || fullName != key || !settings.ContainsKey(key[prefix.Length..]))
                     Set(flag, name, value);
             }
             else if (IsSecurity(section) && value is not Scalar { Value: "" })
@@ -174,7 +174,7 @@ internal sealed class ConfigFile
             }
             else
             {
-                _values.PassedOver.Add((name, "unrecognized key of the configuration file"));
+                _values.Ignored.Add((name, "unrecognized key of the configuration file"));
             }
         }
     }
@@ -200,8 +200,8 @@ internal sealed class ConfigFile
         // one-member cluster.
         if (text.Length == 0 && name != "initial-cluster")
             return;
-        if (_values.Set(flag, text) is { } mistake)
-            throw new SettingsException($"{_path}: invalid value \"{UrlText.Redact(text)}\" for {name}: {mistake}");
+        if (_values.Set(flag, text) is { } error)
+            throw new SettingsException($"{_path}: invalid value \"{UrlText.Redact(text)}\" for {name}: {error}");
     }
 
     private static bool IsNull(Scalar value) => value is { Style: ScalarStyle.Plain, Value: "" or "~" or "null" or "Null" or "NULL" };
@@ -211,13 +211,13 @@ internal sealed class ConfigFile
     {
         (FlagKind.Switch, "Y" or "YES" or "ON") => "true",
         (FlagKind.Switch, "N" or "NO" or "OFF") => "false",
-        (FlagKind.Number, _) => Whole(text) ?? text,
-        (FlagKind.Duration, _) when Whole(text) is { } nanoseconds => nanoseconds + "ns",
+        (FlagKind.Number, _) => NormalizeInteger(text) ?? text,
+        (FlagKind.Duration, _) when NormalizeInteger(text) is { } nanoseconds => nanoseconds + "ns",
         _ => text,
     };
 
     // Accepts floating-point notation for an integer, because templates write large numbers as 8.589934592e+09.
-    private static string? Whole(string text) => GoValues.Number(text)?.ToString(CultureInfo.InvariantCulture)
+    private static string? NormalizeInteger(string text) => GoValues.Number(text)?.ToString(CultureInfo.InvariantCulture)
         ?? (decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out decimal number) && decimal.IsInteger(number)
             ? number.ToString("0", CultureInfo.InvariantCulture)
             : null);

@@ -7,10 +7,11 @@ internal static class FlagTable
     public const string DefaultPeerUrls = "http://localhost:2380";
 
     /// <summary>The flags that have an effect.</summary>
-    public static IReadOnlyList<Flag> Effective { get; } = [.. Member(), .. Clustering(), .. Security(), .. Watching(), .. Tracing(), .. Own()];
+    public static IReadOnlyList<Flag> Effective { get; } =
+        [.. Member(), .. Clustering(), .. Security(), .. Monitoring(), .. Tracing(), .. RaftKvSpecific()];
 
     /// <summary>The flags for features that RaftKv lacks or manages automatically. <see cref="Flag.Help"/> gives the reason.</summary>
-    public static IReadOnlyList<Flag> WithoutEffect { get; } = [.. ForStorage(), .. ForProtocols()];
+    public static IReadOnlyList<Flag> WithoutEffect { get; } = [.. IgnoredStorageFlags(), .. IgnoredProtocolFlags()];
 
     /// <summary>All flags, by each of their names.</summary>
     public static IReadOnlyDictionary<string, Flag> All { get; } = Effective.Concat(WithoutEffect).Concat(Discovery())
@@ -18,7 +19,7 @@ internal static class FlagTable
         .SelectMany(flag => flag.Names.Select(name => (name, flag))).ToDictionary();
 
     /// <summary>The discovery flags, which are unsupported. Ignoring them would make each member bootstrap its own cluster.</summary>
-    public static IEnumerable<Flag> Discovery() => Of(FlagKind.Text, "", "discovery", "discovery-srv", "discovery-token", "discovery-endpoints");
+    public static IEnumerable<Flag> Discovery() => Flags(FlagKind.Text, "", "discovery", "discovery-srv", "discovery-token", "discovery-endpoints");
 
     private static IEnumerable<Flag> Member() =>
     [
@@ -87,7 +88,7 @@ internal static class FlagTable
         new("bcrypt-cost", FlagKind.Number, "10", "the cost of hashing a password, 4 to 31"),
     ];
 
-    private static IEnumerable<Flag> Watching() =>
+    private static IEnumerable<Flag> Monitoring() =>
     [
         new("listen-metrics-urls", FlagKind.Urls, "", "more addresses for /metrics and /health"),
         new("metrics", FlagKind.Choice, "basic", "basic, or extensive with the duration of calls", "basic", "extensive"),
@@ -110,7 +111,7 @@ internal static class FlagTable
         new("distributed-tracing-instance-id", FlagKind.Text, "", "this member's name in traces"),
         new("distributed-tracing-sampling-rate", FlagKind.Number, "0", "calls per million to trace, besides those that clients trace"));
 
-    private static IEnumerable<Flag> Own() =>
+    private static IEnumerable<Flag> RaftKvSpecific() =>
     [
         new("enable-console", FlagKind.Switch, "false", "serve the web console at /console on the client port"),
         new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the etcd version to report to clients, such as 3.7.1"),
@@ -122,56 +123,58 @@ internal static class FlagTable
         .. OptionFlags<KeyValueStoreOptions>.All,
     ];
 
-    private static IEnumerable<Flag> ForStorage()
+    private static IEnumerable<Flag> IgnoredStorageFlags()
     {
-        const string Log = "checkpoints and log truncation are triggered by size";
-        const string Database = "the store has no memory map or batch settings";
-        const string Space = "compaction and space reclamation run incrementally, in the background";
-        const string Compared = "members always compare their states";
+        const string LogReason = "checkpoints and log truncation are triggered by size";
+        const string DatabaseReason = "the store has no memory map or batch settings";
+        const string SpaceReason = "compaction and space reclamation run incrementally, in the background";
+        const string HashCheckReason = "members always compare their states";
         return
         [
-            .. Of(FlagKind.Number, Log, "snapshot-count", "max-snapshots", "max-wals", "wal-file-size"),
-            .. Experimental([.. Of(FlagKind.Number, Log, "snapshot-catchup-entries")]),
-            .. Of(FlagKind.Number, Database, "backend-batch-limit"),
-            .. Of(FlagKind.Duration, Database, "backend-batch-interval"),
-            .. Of(FlagKind.Text, Database, "backend-bbolt-freelist-type"),
-            .. Of(FlagKind.Switch, Database, "experimental-txn-mode-write-with-shared-buffer"),
-            .. Experimental([.. Of(FlagKind.Switch, Database, "memory-mlock")]),
-            .. Experimental([.. Of(FlagKind.Number, Space, "compaction-batch-limit", "bootstrap-defrag-threshold-megabytes")]),
-            .. Experimental([.. Of(FlagKind.Duration, Space, "compaction-sleep-interval")]),
-            .. Of(FlagKind.Switch, Space, "experimental-stop-grpc-service-on-defrag"),
-            .. Of(FlagKind.Switch, Compared, "experimental-initial-corrupt-check", "experimental-compact-hash-check-enabled"),
-            .. Experimental([.. Of(FlagKind.Duration, Compared, "corrupt-check-time", "compact-hash-check-time")]),
-            .. Of(FlagKind.Switch, "nothing is acknowledged before it is durable", "unsafe-no-fsync"),
+            .. Flags(FlagKind.Number, LogReason, "snapshot-count", "max-snapshots", "max-wals", "wal-file-size"),
+            .. Experimental([.. Flags(FlagKind.Number, LogReason, "snapshot-catchup-entries")]),
+            .. Flags(FlagKind.Number, DatabaseReason, "backend-batch-limit"),
+            .. Flags(FlagKind.Duration, DatabaseReason, "backend-batch-interval"),
+            .. Flags(FlagKind.Text, DatabaseReason, "backend-bbolt-freelist-type"),
+            .. Flags(FlagKind.Switch, DatabaseReason, "experimental-txn-mode-write-with-shared-buffer"),
+            .. Experimental([.. Flags(FlagKind.Switch, DatabaseReason, "memory-mlock")]),
+            .. Experimental([.. Flags(FlagKind.Number, SpaceReason, "compaction-batch-limit", "bootstrap-defrag-threshold-megabytes")]),
+            .. Experimental([.. Flags(FlagKind.Duration, SpaceReason, "compaction-sleep-interval")]),
+            .. Flags(FlagKind.Switch, SpaceReason, "experimental-stop-grpc-service-on-defrag"),
+            .. Flags(FlagKind.Switch, HashCheckReason, "experimental-initial-corrupt-check", "experimental-compact-hash-check-enabled"),
+            .. Experimental([.. Flags(FlagKind.Duration, HashCheckReason, "corrupt-check-time", "compact-hash-check-time")]),
+            .. Flags(FlagKind.Switch, "nothing is acknowledged before it is durable", "unsafe-no-fsync"),
         ];
     }
 
-    private static IEnumerable<Flag> ForProtocols()
+    private static IEnumerable<Flag> IgnoredProtocolFlags()
     {
-        const string Second = "there is no v2 API";
-        const string Discovering = "discovery is not supported";
+        const string NoV2Reason = "there is no v2 API";
+        const string NoDiscoveryReason = "discovery is not supported";
         return
         [
-            .. Of(FlagKind.Switch, "it is always on", "pre-vote", "socket-reuse-address", "experimental-enable-lease-checkpoint",
+            .. Flags(FlagKind.Switch, "it is always on", "pre-vote", "socket-reuse-address", "experimental-enable-lease-checkpoint",
                 "experimental-enable-lease-checkpoint-persist"),
-            .. Of(FlagKind.Switch, "a single member becomes the leader immediately, and others wait for a leader", "initial-election-tick-advance"),
-            .. Of(FlagKind.Duration, "clients may ping as often as they like", "grpc-keepalive-min-time"),
-            .. Of(FlagKind.Duration, "connections between members detect failures automatically", "raft-read-timeout", "raft-write-timeout"),
-            .. Experimental([.. Of(FlagKind.Duration, "there are no downgrades", "downgrade-check-time")]),
-            .. Of(FlagKind.Switch, "it configures the Go runtime", "enable-pprof"),
-            .. Of(FlagKind.Text, "there is one logger", "logger"),
-            .. Of(FlagKind.Text, "feature gates apply only to etcd", "feature-gates"),
-            .. Of(FlagKind.Text, "the JSON gateway opens no connection", "client-cert-file", "client-key-file"),
-            .. Of(FlagKind.Switch, Second, "enable-v2"),
-            .. Of(FlagKind.Text, Second, "v2-deprecation", "experimental-enable-v2v3"),
-            .. Of(FlagKind.Number, Second, "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout", "proxy-write-timeout",
+            .. Flags(
+                FlagKind.Switch, "a single member becomes the leader immediately, and others wait for a leader", "initial-election-tick-advance"),
+            .. Flags(FlagKind.Duration, "clients may ping as often as they like", "grpc-keepalive-min-time"),
+            .. Flags(FlagKind.Duration, "connections between members detect failures automatically", "raft-read-timeout", "raft-write-timeout"),
+            .. Experimental([.. Flags(FlagKind.Duration, "there are no downgrades", "downgrade-check-time")]),
+            .. Flags(FlagKind.Switch, "it configures the Go runtime", "enable-pprof"),
+            .. Flags(FlagKind.Text, "there is one logger", "logger"),
+            .. Flags(FlagKind.Text, "feature gates apply only to etcd", "feature-gates"),
+            .. Flags(FlagKind.Text, "the JSON gateway opens no connection", "client-cert-file", "client-key-file"),
+            .. Flags(FlagKind.Switch, NoV2Reason, "enable-v2"),
+            .. Flags(FlagKind.Text, NoV2Reason, "v2-deprecation", "experimental-enable-v2v3"),
+            .. Flags(FlagKind.Number, NoV2Reason, "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout", "proxy-write-timeout",
                 "proxy-read-timeout"),
-            .. Of(FlagKind.Text, Discovering, "discovery-fallback", "discovery-proxy", "discovery-srv-name", "discovery-cert", "discovery-key",
+            .. Flags(
+                FlagKind.Text, NoDiscoveryReason, "discovery-fallback", "discovery-proxy", "discovery-srv-name", "discovery-cert", "discovery-key",
                 "discovery-cacert", "discovery-user", "discovery-password"),
-            .. Of(FlagKind.Duration, Discovering, "discovery-dial-timeout", "discovery-request-timeout", "discovery-keepalive-time",
+            .. Flags(FlagKind.Duration, NoDiscoveryReason, "discovery-dial-timeout", "discovery-request-timeout", "discovery-keepalive-time",
                 "discovery-keepalive-timeout"),
-            .. Of(FlagKind.Switch, Discovering, "discovery-insecure-transport", "discovery-insecure-skip-tls-verify"),
-            .. Of(FlagKind.Ignored, "etcd ignores it too", "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config",
+            .. Flags(FlagKind.Switch, NoDiscoveryReason, "discovery-insecure-transport", "discovery-insecure-skip-tls-verify"),
+            .. Flags(FlagKind.Ignored, "etcd ignores it too", "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config",
                 "force", "max-result-buffer", "max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout", "retry-interval",
                 "snapshot", "v", "vv"),
         ];
@@ -179,5 +182,5 @@ internal static class FlagTable
 
     private static IEnumerable<Flag> Experimental(params Flag[] flags) => flags.Select(flag => flag with { WasExperimental = true });
 
-    private static IEnumerable<Flag> Of(FlagKind kind, string help, params string[] names) => names.Select(name => new Flag(name, kind, "", help));
+    private static IEnumerable<Flag> Flags(FlagKind kind, string help, params string[] names) => names.Select(name => new Flag(name, kind, "", help));
 }

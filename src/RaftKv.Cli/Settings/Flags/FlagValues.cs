@@ -3,13 +3,13 @@ namespace RaftKv.Cli.Settings;
 /// <summary>The flag values from the command line, the environment or the file, with defaults for the rest.</summary>
 internal sealed class FlagValues
 {
-    private readonly Dictionary<string, string> _set = [];
+    private readonly Dictionary<string, string> _values = [];
 
     /// <summary>The configuration file; null when the values come from the command line and the environment.</summary>
     public string? File { get; init; }
 
     /// <summary>The variables and file keys that were ignored, each with the reason.</summary>
-    public List<(string Name, string Reason)> PassedOver { get; } = [];
+    public List<(string Name, string Reason)> Ignored { get; } = [];
 
     /// <summary>The file's keys whose value is YAML's null, each with the spelling that was used.</summary>
     public Dictionary<string, string> Nulls { get; } = [];
@@ -17,11 +17,12 @@ internal sealed class FlagValues
     /// <exception cref="SettingsException">The text is not a valid time.</exception>
     public static DateTimeOffset? Time(string flag, string? text) =>
         text is null ? null
-        : TimestampText.Parse(text) ?? throw new SettingsException($"{flag} is \"{SecretText.Show(text)}\", but must be {TimestampText.Wanted}");
+        : TimestampText.Parse(text)
+            ?? throw new SettingsException($"{flag} is \"{SecretText.Redact(text)}\", but must be {TimestampText.ExpectedFormat}");
 
-    public bool IsSet(string name) => _set.ContainsKey(FlagTable.All[name].Name);
+    public bool IsSet(string name) => _values.ContainsKey(FlagTable.All[name].Name);
 
-    public string Text(string name) => _set.TryGetValue(FlagTable.All[name].Name, out string? value) ? value : FlagTable.All[name].Default;
+    public string Text(string name) => _values.TryGetValue(FlagTable.All[name].Name, out string? value) ? value : FlagTable.All[name].Default;
 
     public bool Switch(string name) => GoValues.Switch(Text(name)) ?? false;
 
@@ -34,7 +35,7 @@ internal sealed class FlagValues
     public string[] List(string name) => Text(name).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
     /// <summary>Reads an allow list. An empty result means that everything is allowed.</summary>
-    public string[] Allowed(string name) => List(name).Contains("*") ? [] : List(name);
+    public string[] AllowList(string name) => List(name).Contains("*") ? [] : List(name);
 
     public string[] Urls(string name) => UrlList.Split(Text(name));
 
@@ -42,17 +43,17 @@ internal sealed class FlagValues
     /// <returns>The error message in etcd's wording, or null if the value is valid.</returns>
     public string? Set(Flag flag, string value)
     {
-        string? mistake = flag.Kind switch
+        string? error = flag.Kind switch
         {
             FlagKind.Switch when GoValues.Switch(value) is null => "parse error; write true or false",
             FlagKind.Number when GoValues.Number(value) is null => "parse error; write a whole number without a unit",
             FlagKind.Duration when GoValues.Duration(value) is null => "parse error; write a duration such as 500ms, 30s or 24h",
             FlagKind.Choice when !flag.Choices.Contains(value) => $"invalid value; write {string.Join(" or ", flag.Choices)}",
-            FlagKind.Urls => UrlList.Mistake(value) is { } wrong ? UrlText.Redact(wrong) : null,
+            FlagKind.Urls => UrlList.Validate(value) is { } urlError ? UrlText.Redact(urlError) : null,
             _ => null,
         };
-        if (mistake is null)
-            _set[flag.Name] = value;
-        return mistake;
+        if (error is null)
+            _values[flag.Name] = value;
+        return error;
     }
 }

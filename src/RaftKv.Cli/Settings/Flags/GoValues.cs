@@ -40,13 +40,13 @@ internal static class GoValues
             return TimeSpan.Zero;
         string rest = text.TrimStart('-', '+');
         double seconds = 0;
-        int at = 0;
-        for (Match part = Part.Match(rest); part.Success; part = Part.Match(rest, at))
+        int position = 0;
+        for (Match part = Part.Match(rest); part.Success; part = Part.Match(rest, position))
         {
             seconds += double.Parse(part.Groups[1].Value, CultureInfo.InvariantCulture) * Units[part.Groups[2].Value];
-            at += part.Length;
+            position += part.Length;
         }
-        if (at == 0 || at < rest.Length || seconds > TimeSpan.MaxValue.TotalSeconds / 2)
+        if (position == 0 || position < rest.Length || seconds > TimeSpan.MaxValue.TotalSeconds / 2)
             return null;
         return TimeSpan.FromSeconds(text[0] == '-' ? -seconds : seconds);
     }

@@ -17,16 +17,16 @@ internal static class MisspellingCheck
     /// <exception cref="SettingsException">An ignored key or variable closely resembles such a setting, and that setting is not set.</exception>
     public static void RequireNoneSkipped(FlagValues values)
     {
-        IEnumerable<string> flags = FlagTable.Security().Select(flag => flag.Name).Concat(FlagTable.All.Keys.Where(IsOfBackups));
+        IEnumerable<string> flags = FlagTable.Security().Select(flag => flag.Name).Concat(FlagTable.All.Keys.Where(IsBackupFlag));
         string[] names = [.. flags.Where(name => !values.IsSet(name)), ClientSection, PeerSection];
-        foreach ((string skipped, string reason) in values.PassedOver)
+        foreach ((string skipped, string reason) in values.Ignored)
         {
             string letters = SettingLetters(skipped);
-            if (Array.Find(names, name => IsNear(letters, Letters(name))) is { } meant)
+            if (Array.Find(names, name => IsSimilar(letters, Letters(name))) is { } intended)
             {
                 throw new SettingsException($"{skipped} would be ignored ({reason}), but looks like a "
-                    + $"{(IsOfBackups(meant) ? "backup" : "security")} setting; "
-                    + $"write {(IsVariable(skipped) ? Flag.Variable(meant) : meant)}, or remove it");
+                    + $"{(IsBackupFlag(intended) ? "backup" : "security")} setting; "
+                    + $"write {(IsVariable(skipped) ? Flag.Variable(intended) : intended)}, or remove it");
             }
         }
     }
@@ -37,11 +37,12 @@ internal static class MisspellingCheck
     {
         IEnumerable<string> variables = environment.Keys.OfType<string>()
             .Where(name => IsVariable(name) && !string.IsNullOrWhiteSpace(environment[name] as string)).Order();
-        string[] skipped = [.. variables, .. values.PassedOver.Select(static setting => setting.Name)];
+        string[] skipped = [.. variables, .. values.Ignored.Select(static setting => setting.Name)];
         foreach (string flag in ((string[])[BackupKeyFiles.Current, BackupKeyFiles.Previous]).Where(flag => values.Path(flag) is null))
         {
-            string wanted = Letters(flag);
-            if (Array.Find(skipped, name => SettingLetters(name) is var given && (IsNear(given, wanted) || IsNear($"{given}FILE", wanted)))
+            string expected = Letters(flag);
+            if (Array.Find(
+                skipped, name => SettingLetters(name) is var actual && (IsSimilar(actual, expected) || IsSimilar($"{actual}FILE", expected)))
                 is { } found)
             {
                 throw new SettingsException($"{found} would be ignored, so the server would run without that backup encryption key; put the key in "
@@ -55,15 +56,15 @@ internal static class MisspellingCheck
 
     private static string SettingLetters(string name) => Letters(IsVariable(name) ? name.Split('_', 2)[1] : name);
 
-    private static bool IsOfBackups(string name) => name.Split('-')[0] is "backup" or "restore";
+    private static bool IsBackupFlag(string name) => name.Split('-')[0] is "backup" or "restore";
 
     private static string Letters(string name) => string.Concat(name.Where(char.IsLetterOrDigit)).ToUpperInvariant();
 
     // Whether the names differ by at most one added, missing or wrong letter, or by two swapped letters.
-    private static bool IsNear(string given, string name)
+    private static bool IsSimilar(string actual, string name)
     {
-        int start = given.AsSpan().CommonPrefixLength(name);
-        (string left, string right) = (given[start..], name[start..]);
+        int start = actual.AsSpan().CommonPrefixLength(name);
+        (string left, string right) = (actual[start..], name[start..]);
         while (left.Length > 0 && right.Length > 0 && left[^1] == right[^1])
             (left, right) = (left[..^1], right[..^1]);
         return name.Length >= LettersMin

@@ -6,12 +6,12 @@ namespace RaftKv.Cli.Settings;
 internal static class OptionFlags<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>
     where T : class, new()
 {
-    private static IEnumerable<SettingRow> Rows => SettingTable<T>.Rows.Where(static row => row.Declared.Flag is not null);
+    private static IEnumerable<SettingRow> Rows => SettingTable<T>.Rows.Where(static row => row.Attribute.Flag is not null);
 
     public static IEnumerable<Flag> All => Rows.Select(static row =>
     {
-        (FlagKind kind, string usual) = Describe(row.Property.GetValue(new T()));
-        return new Flag(row.Declared.Flag!, kind, usual, row.Declared.Help);
+        (FlagKind kind, string defaultValue) = Describe(row.Property.GetValue(new T()));
+        return new Flag(row.Attribute.Flag!, kind, defaultValue, row.Attribute.Help);
     });
 
     /// <summary>Sets the options from their flags.</summary>
@@ -20,7 +20,7 @@ internal static class OptionFlags<[DynamicallyAccessedMembers(DynamicallyAccesse
     {
         foreach (SettingRow row in Rows)
         {
-            string flag = row.Declared.Flag!;
+            string flag = row.Attribute.Flag!;
             row.Property.SetValue(options, row.Type.Name switch
             {
                 nameof(Boolean) => values.Switch(flag),
@@ -34,12 +34,12 @@ internal static class OptionFlags<[DynamicallyAccessedMembers(DynamicallyAccesse
         return options;
     }
 
-    private static (FlagKind, string) Describe(object? usual) => usual switch
+    private static (FlagKind, string) Describe(object? defaultValue) => defaultValue switch
     {
         bool isOn => (FlagKind.Switch, isOn ? "true" : "false"),
-        int or long => (FlagKind.Number, $"{usual}"),
+        int or long => (FlagKind.Number, $"{defaultValue}"),
         TimeSpan { Minutes: 0, Seconds: 0, TotalHours: >= 1 } time => (FlagKind.Duration, $"{(long)time.TotalHours}h"),
         TimeSpan time => (FlagKind.Duration, FormattableString.Invariant($"{time.TotalSeconds}s")),
-        _ => (FlagKind.Text, $"{usual}"),
+        _ => (FlagKind.Text, $"{defaultValue}"),
     };
 }

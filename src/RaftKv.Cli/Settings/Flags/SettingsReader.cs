@@ -12,66 +12,66 @@ internal static class SettingsReader
     public static FlagValues Read(string[] args, IDictionary environment)
     {
         FlagValues values = new();
-        string[] stray = ReadCommandLine(args, values);
-        if (stray.Length > 0)
-            throw new SettingsException($"'{SecretText.Show(stray[0])}' is not a valid flag");
+        string[] extraArgs = ReadCommandLine(args, values);
+        if (extraArgs.Length > 0)
+            throw new SettingsException($"'{SecretText.Redact(extraArgs[0])}' is not a valid flag");
         if ((values.Path("config-file") ?? Variable(environment, "ETCD_CONFIG_FILE")) is not { Length: > 0 } file)
         {
             ReadEnvironment(environment, values);
-            PassOverMisprefixed(environment, values);
+            RecordMisprefixedVariables(environment, values);
             MisspellingCheck.RequireNoneSkipped(values);
             MisspellingCheck.RequireNoKeySkipped(values, environment);
             return values;
         }
-        FlagValues filed = ConfigFile.Read(file);
-        PassOverMisprefixed(environment, filed);
-        MisspellingCheck.RequireNoneSkipped(filed);
+        FlagValues fileValues = ConfigFile.Read(file);
+        RecordMisprefixedVariables(environment, fileValues);
+        MisspellingCheck.RequireNoneSkipped(fileValues);
         foreach (string name in FlagTable.All.Keys.Where(name => name != "config-file"))
         {
             if (name == FlagTable.All[name].Name && values.IsSet(name))
-                filed.PassedOver.Add(($"--{name}", "only the configuration file is used"));
+                fileValues.Ignored.Add(($"--{name}", "only the configuration file is used"));
             if (Variable(environment, Flag.Variable(name)).Length > 0)
-                filed.PassedOver.Add((Flag.Variable(name), "only the configuration file is used"));
+                fileValues.Ignored.Add((Flag.Variable(name), "only the configuration file is used"));
         }
-        MisspellingCheck.RequireNoKeySkipped(filed, environment);
-        return filed;
+        MisspellingCheck.RequireNoKeySkipped(fileValues, environment);
+        return fileValues;
     }
 
     private static string[] ReadCommandLine(string[] args, FlagValues values)
     {
-        for (int at = 0; at < args.Length; at++)
+        for (int index = 0; index < args.Length; index++)
         {
-            string given = args[at];
-            if (given.Length < 2 || given[0] != '-')
-                return args[at..];
-            string text = given.StartsWith("--", StringComparison.Ordinal) ? given[2..] : given[1..];
+            string arg = args[index];
+            if (arg.Length < 2 || arg[0] != '-')
+                return args[index..];
+            string text = arg.StartsWith("--", StringComparison.Ordinal) ? arg[2..] : arg[1..];
             if (text.Length == 0)
-                return args[(at + 1)..];
+                return args[(index + 1)..];
             string[] parts = text.Split('=', 2);
             if (!FlagTable.All.TryGetValue(parts[0], out Flag? flag))
                 throw new UsageException($"flag provided but not defined: -{parts[0]}");
             string? value = parts.Length > 1 ? parts[1] : flag.Kind is FlagKind.Switch or FlagKind.Ignored ? "true" : null;
             // Never take a known flag as the value. That would silently swallow the next flag after an empty shell variable.
-            if (value is null && ++at < args.Length && !IsFlag(args[at]))
-                value = args[at];
+            if (value is null && ++index < args.Length && !IsFlag(args[index]))
+                value = args[index];
             if (value is null)
                 throw new UsageException($"flag needs an argument: -{parts[0]}");
-            if (values.Set(flag, value) is { } mistake)
+            if (values.Set(flag, value) is { } error)
             {
                 throw new UsageException(flag.Kind == FlagKind.Switch
-                    ? $"invalid boolean value \"{SecretText.Show(value)}\" for -{parts[0]}: {mistake}"
-                    : $"invalid value \"{SecretText.Show(value)}\" for flag -{parts[0]}: {mistake}");
+                    ? $"invalid boolean value \"{SecretText.Redact(value)}\" for -{parts[0]}: {error}"
+                    : $"invalid value \"{SecretText.Redact(value)}\" for flag -{parts[0]}: {error}");
             }
         }
         return [];
     }
 
-    private static bool IsFlag(string given) =>
-        given.StartsWith("--", StringComparison.Ordinal) && FlagTable.All.ContainsKey(given[2..].Split('=')[0]);
+    private static bool IsFlag(string arg) =>
+        arg.StartsWith("--", StringComparison.Ordinal) && FlagTable.All.ContainsKey(arg[2..].Split('=')[0]);
 
     private static void ReadEnvironment(IDictionary environment, FlagValues values)
     {
-        Dictionary<string, Flag> flags = FlagTable.All.ToDictionary(named => Flag.Variable(named.Key), named => named.Value);
+        Dictionary<string, Flag> flags = FlagTable.All.ToDictionary(pair => Flag.Variable(pair.Key), pair => pair.Value);
         HashSet<Flag> onCommandLine = [.. flags.Values.Where(flag => values.IsSet(flag.Name))];
         foreach (string name in environment.Keys.OfType<string>().Where(name => name.StartsWith("ETCD_", StringComparison.Ordinal)).Order())
         {
@@ -80,7 +80,7 @@ internal static class SettingsReader
                 continue;
             if (!flags.TryGetValue(name, out Flag? flag))
             {
-                values.PassedOver.Add((name, "unrecognized environment variable"));
+                values.Ignored.Add((name, "unrecognized environment variable"));
             }
             else if (onCommandLine.Contains(flag))
             {
@@ -88,16 +88,16 @@ internal static class SettingsReader
                     $"conflicting environment variable \"{name}\" is shadowed by corresponding command-line flag "
                     + "(either unset environment variable or disable flag)");
             }
-            else if (values.Set(flag, value) is { } mistake)
+            else if (values.Set(flag, value) is { } error)
             {
-                throw new SettingsException($"invalid value \"{SecretText.Show(value)}\" for {name}: {mistake}");
+                throw new SettingsException($"invalid value \"{SecretText.Redact(value)}\" for {name}: {error}");
             }
         }
     }
 
     // Reports server settings with the wrong prefix. The other commands read RAFTKV_ variables and applications read RaftKv__, so users try both
     // here.
-    private static void PassOverMisprefixed(IDictionary environment, FlagValues values)
+    private static void RecordMisprefixedVariables(IDictionary environment, FlagValues values)
     {
         HashSet<string> variables = [.. FlagTable.All.Keys.Select(Flag.Variable)];
         foreach (string name in environment.Keys.OfType<string>().Where(name => Variable(environment, name).Length > 0).Order())
@@ -105,7 +105,7 @@ internal static class SettingsReader
             if (name.ToUpperInvariant().Split('_', StringSplitOptions.RemoveEmptyEntries) is ["RAFTKV", .. var words]
                 && variables.Contains(Flag.Variable(string.Join('-', words))))
             {
-                values.PassedOver.Add((name, "the server's variables begin with ETCD_"));
+                values.Ignored.Add((name, "the server's variables begin with ETCD_"));
             }
         }
     }

@@ -33,11 +33,11 @@ internal sealed class CertificateRules
     public bool ChecksCallers { get; init; }
 
     /// <inheritdoc cref="TlsPolicy.Refuses"/>
-    public string? Refusal(TlsPeer peer)
+    public string? GetRejectionReason(TlsPeer peer)
     {
         try
         {
-            return Revoked(peer) ?? (peer.WasDialed ? null : NotAllowed(peer.Certificates[0])) ?? Misplaced(peer);
+            return CheckRevocation(peer) ?? (peer.WasDialed ? null : CheckAllowedNames(peer.Certificates[0])) ?? CheckAddress(peer);
         }
         catch (Exception e) when (e is IOException or CryptographicException or ArgumentException)
         {
@@ -58,8 +58,8 @@ internal sealed class CertificateRules
         try
         {
             byte[] list = File.ReadAllBytes(SecretFile.Require("The certificate revocation list", _revocationsFile));
-            return list.AsSpan().IndexOf("-----BEGIN"u8) is >= 0 and var at
-                ? CertificateRevocationListBuilder.LoadPem(Encoding.ASCII.GetString(list.AsSpan(at)), out _)
+            return list.AsSpan().IndexOf("-----BEGIN"u8) is >= 0 and var offset
+                ? CertificateRevocationListBuilder.LoadPem(Encoding.ASCII.GetString(list.AsSpan(offset)), out _)
                 : CertificateRevocationListBuilder.Load(list, out _);
         }
         catch (Exception e) when (e is CryptographicException or UnauthorizedAccessException)
@@ -69,59 +69,63 @@ internal sealed class CertificateRules
     }
 
     // The root is skipped, because a CA's list covers only the certificates that it issued.
-    private string? Revoked(TlsPeer peer) =>
-        FindRevoked(peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1)).Select(shown => shown.SerialNumber)) is [var serial, ..]
+    private string? CheckRevocation(TlsPeer peer) =>
+        FindRevoked(
+            peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1)).Select(certificate => certificate.SerialNumber)) is [var serial, ..]
             ? $"certificate serial {serial} revoked"
             : null;
 
-    private string? NotAllowed(X509Certificate2 shown)
+    private string? CheckAllowedNames(X509Certificate2 certificate)
     {
         const string CommonName = "2.5.4.3";
-        string? name = shown.SubjectName.EnumerateRelativeDistinguishedNames()
+        string? name = certificate.SubjectName.EnumerateRelativeDistinguishedNames()
             .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonName)?.GetSingleElementValue();
         if (CommonNames.Length > 0 && !CommonNames.Contains(name))
             return $"its certificate has the common name '{name}', not {string.Join(" or ", CommonNames)}";
-        return Hosts.Length > 0 && !Hosts.Any(host => Names(shown, host)) ? $"its certificate is not for {string.Join(" or ", Hosts)}" : null;
+        return Hosts.Length > 0 && !Hosts.Any(host => MatchesHost(certificate, host))
+            ? $"its certificate is not for {string.Join(" or ", Hosts)}"
+            : null;
     }
 
-    private string? Misplaced(TlsPeer peer)
+    private string? CheckAddress(TlsPeer peer)
     {
-        X509Certificate2 shown = peer.Certificates[0];
+        X509Certificate2 certificate = peer.Certificates[0];
         if (!(peer.WasDialed ? ChecksDialed : ChecksCallers)
-            || shown.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is not { } names)
+            || certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is not { } names)
         {
             return null;
         }
         string[] hosts = [.. names.EnumerateDnsNames()];
         string[] all = [.. hosts, .. names.EnumerateIPAddresses().Select(address => address.ToString())];
-        bool fits = all.Length == 0 || peer.Address switch
+        bool matches = all.Length == 0 || peer.Address switch
         {
-            DnsEndPoint named => Names(shown, named.Host),
-            IPEndPoint { Address: var address } => IsAt(shown, hosts, address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address),
+            DnsEndPoint dnsEndPoint => MatchesHost(certificate, dnsEndPoint.Host),
+            IPEndPoint { Address: var address } => MatchesAddress(certificate, hosts, address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address),
             _ => false,
         };
-        string place = (peer.Address as DnsEndPoint)?.Host ?? $"{(peer.Address as IPEndPoint)?.Address}";
-        return fits ? null : $"its certificate is for {string.Join(", ", all)}, not for {place}";
+        string peerHost = (peer.Address as DnsEndPoint)?.Host ?? $"{(peer.Address as IPEndPoint)?.Address}";
+        return matches ? null : $"its certificate is for {string.Join(", ", all)}, not for {peerHost}";
     }
 
     // The reverse lookup comes last. It is the only way to match a wildcard name.
-    private static bool IsAt(X509Certificate2 shown, string[] hosts, IPAddress address) =>
-        Names(shown, address.ToString())
-        || hosts.Any(host => !host.StartsWith('*') && DnsSays(() => Dns.GetHostAddresses(host).Contains(address)))
-        || (hosts.Length > 0 && ReverseNames.Of(address).Any(name => hosts.Any(host => Covers(host, name))));
+    private static bool MatchesAddress(X509Certificate2 certificate, string[] hosts, IPAddress address) =>
+        MatchesHost(certificate, address.ToString())
+        || hosts.Any(host => !host.StartsWith('*') && TryDnsCheck(() => Dns.GetHostAddresses(host).Contains(address)))
+        || (hosts.Length > 0 && ReverseDns.GetNames(address).Any(name => hosts.Any(host => Covers(host, name))));
 
     // As in etcd, a wildcard covers any number of labels here: *.etcd.svc covers etcd-0.peers.etcd.svc.
     private static bool Covers(string host, string name) => host.StartsWith("*.", StringComparison.Ordinal)
         ? name.EndsWith(host[1..], StringComparison.OrdinalIgnoreCase)
         : name.Equals(host, StringComparison.OrdinalIgnoreCase);
 
-    private static bool Names(X509Certificate2 shown, string host) => shown.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
+    private static bool MatchesHost(X509Certificate2 certificate, string host) =>
+        certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
 
-    private static bool DnsSays(Func<bool> question)
+    private static bool TryDnsCheck(Func<bool> check)
     {
         try
         {
-            return question();
+            return check();
         }
         catch (SocketException)
         {

@@ -11,7 +11,7 @@ internal static class SelfSignedCertificate
     private const int YearsMax = 1000;
 
     /// <returns>The paths of both files.</returns>
-    public static (string Certificate, string Key) FindOrMake(string folder, string[] urls, long years)
+    public static (string Certificate, string Key) GetOrCreate(string folder, string[] urls, long years)
     {
         if (years is < 1 or > YearsMax)
             throw new SettingsException($"--self-signed-cert-validity is {years}, but must be 1 to {YearsMax} years");

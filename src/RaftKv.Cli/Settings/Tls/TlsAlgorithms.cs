@@ -8,7 +8,7 @@ namespace RaftKv.Cli.Settings;
 internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy? Suites)
 {
     // The TLS 1.3 suites, which are always added. In etcd the flag affects only TLS 1.2, but in .NET a policy without them would disable TLS 1.3.
-    private static readonly TlsCipherSuite[] OfTls13 =
+    private static readonly TlsCipherSuite[] Tls13Suites =
         [TlsCipherSuite.TLS_AES_128_GCM_SHA256, TlsCipherSuite.TLS_AES_256_GCM_SHA384, TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256];
 
     /// <exception cref="SettingsException">A version or cipher suite is unknown, or the flags contradict each other.</exception>
@@ -27,11 +27,11 @@ internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy?
             throw new SettingsException("cipher suites cannot be configured when only TLS1.3 is enabled");
         if (OperatingSystem.IsWindows())
             throw new SettingsException("--cipher-suites is not supported on Windows; configure cipher suites for the whole system");
-        return new TlsAlgorithms(protocols, new CipherSuitesPolicy(suites.Union(OfTls13)));
+        return new TlsAlgorithms(protocols, new CipherSuitesPolicy(suites.Union(Tls13Suites)));
     }
 
-    public TlsPolicy With(CertificateRules rules) =>
-        new() { Protocols = Protocols, CipherSuites = Suites, Refuses = rules.Refusal, FindRevoked = rules.FindRevoked };
+    public TlsPolicy CreatePolicy(CertificateRules rules) =>
+        new() { Protocols = Protocols, CipherSuites = Suites, Refuses = rules.GetRejectionReason, FindRevoked = rules.FindRevoked };
 
     private static SslProtocols? Version(string text) => text switch
     {

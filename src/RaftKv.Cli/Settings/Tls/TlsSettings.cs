@@ -49,7 +49,13 @@ internal sealed class TlsSettings
             CommonNames = _values.List("client-cert-allowed-cn"),
         };
         // As in etcd, a trusted CA file alone makes client certificates mandatory.
-        return new EtcdTls { CertificateFile = certificate, KeyFile = key, TrustedRootsFile = Roots(Client), Policy = _algorithms.With(rules) };
+        return new EtcdTls
+        {
+            CertificateFile = certificate,
+            KeyFile = key,
+            TrustedRootsFile = Roots(Client),
+            Policy = _algorithms.CreatePolicy(rules),
+        };
     }
 
     /// <summary>
@@ -65,8 +71,8 @@ internal sealed class TlsSettings
         if (SecureUrls(Peer).Length == 0 && !canDial)
             return null;
         string? roots = Roots(Peer);
-        PemCertificateSource Source((string Certificate, string Key) own) =>
-            new(own.Certificate, own.Key, roots ?? own.Certificate, null, logger) { AcceptsUnnamed = true };
+        PemCertificateSource Source((string Certificate, string Key) pair) =>
+            new(pair.Certificate, pair.Key, roots ?? pair.Certificate, null, logger) { AcceptsUnnamed = true };
 
         CertificateRules rules = new(_values.Path("peer-crl-file"))
         {
@@ -78,26 +84,26 @@ internal sealed class TlsSettings
         };
         PemCertificateSource listening = Source(Files(Peer) ?? SelfSigned(Peer, "peer"));
         PemCertificateSource dialing = Files("peer-client-") is { } files ? Source(files) : listening;
-        return new PeerCertificates(listening, dialing, _algorithms.With(rules), TrustsAnybody: roots is null, urls);
+        return new PeerCertificates(listening, dialing, _algorithms.CreatePolicy(rules), TrustsAnybody: roots is null, urls);
     }
 
-    private void Check(string side, params string[] needRoots)
+    private void Check(string side, params string[] flagsNeedingCa)
     {
         if (SecureUrls(side) is not [var first, ..])
             return;
         if (Files(side) is null && !_values.Switch($"{side}auto-tls"))
             throw new SettingsException($"cannot listen on TLS for {new Uri(first).Authority}: KeyFile and CertFile are not presented");
         // Fail if there is no CA. Otherwise the server would admit every client although it was configured to verify them.
-        if (Roots(side) is null && needRoots.FirstOrDefault(IsAskedFor) is { } flag)
+        if (Roots(side) is null && flagsNeedingCa.FirstOrDefault(IsEnabled) is { } flag)
             throw new SettingsException($"--{flag} needs --{side}trusted-ca-file, with the CA certificates to verify against");
     }
 
     private IEnumerable<(string, string)> UnenforcedAt(string listeners, string[] restrictions) =>
         from url in _values.Urls(listeners).Where(url => !UrlList.IsSecure(url))
-        from flag in restrictions.Where(IsAskedFor)
+        from flag in restrictions.Where(IsEnabled)
         select ($"--{flag}", $"{url} has no TLS, so no certificate is checked there");
 
-    private bool IsAskedFor(string flag) => FlagTable.All[flag].Kind == FlagKind.Switch ? _values.Switch(flag) : _values.Text(flag).Length > 0;
+    private bool IsEnabled(string flag) => FlagTable.All[flag].Kind == FlagKind.Switch ? _values.Switch(flag) : _values.Text(flag).Length > 0;
 
     private string[] SecureUrls(string side)
     {
@@ -110,7 +116,7 @@ internal sealed class TlsSettings
     private (string Certificate, string Key)? Files(string prefix) =>
         _values.Path($"{prefix}cert-file") is { } certificate && _values.Path($"{prefix}key-file") is { } key ? (certificate, key) : null;
 
-    private (string Certificate, string Key) SelfSigned(string side, string folder) => SelfSignedCertificate.FindOrMake(
+    private (string Certificate, string Key) SelfSigned(string side, string folder) => SelfSignedCertificate.GetOrCreate(
         Path.Combine(_dataDirectory, "fixtures", folder), side == Peer ? _values.Urls("listen-peer-urls") : SecureUrls(side),
         _values.Number("self-signed-cert-validity"));
 

@@ -11,20 +11,20 @@ internal sealed class Attestation
 {
     private readonly DriverContext _context;
     private readonly AttestationRounds _rounds;
-    private readonly LocalDigests _own;
+    private readonly LocalDigests _localDigests;
     private int _rebuilds;
 
     public Attestation(DriverContext context, Configuration start)
     {
         _context = context;
         _rounds = new AttestationRounds(context.Options, context.Transport, context.Observer);
-        _own = new LocalDigests(context.Options, context.Transport);
+        _localDigests = new LocalDigests(context.Options, context.Transport);
         _rebuilds = context.Options.Rebuilds;
-        Follow(start);
+        SetConfiguration(start);
     }
 
     /// <summary>The slice in which the local state differs from the majority's, or null.</summary>
-    public AttestedInput? Diverged => _own.Diverged;
+    public AttestedInput? Diverged => _localDigests.Diverged;
 
     /// <summary>Damage that the state machine has reported, and that is to be repaired by a rebuild; null while there is none.</summary>
     public StorageCorruptException? Damage { get; set; }
@@ -38,48 +38,48 @@ internal sealed class Attestation
     /// <summary>The number of rebuilds since the whole state last matched the majority's.</summary>
     public int Rebuilds => _rebuilds;
 
-    public void Follow(Configuration configuration) => _rounds.Follow(configuration);
+    public void SetConfiguration(Configuration configuration) => _rounds.SetConfiguration(configuration);
 
     public void Tick(LogFormat active)
     {
         DriverState state = _context.State;
         _rounds.Tick(state.Tick, _context.Core, state.Applied, active);
-        _own.Tick(_context.Core.Leader, state.Tick);
+        _localDigests.Tick(_context.Core.Leader, state.Tick);
     }
 
     /// <summary>Handles a digest that the local state machine has computed.</summary>
-    public void Take(AttestedInput own)
+    public void OnLocalDigest(AttestedInput local)
     {
-        if (own.Damage is { } damage)
-            _context.Observer.StateDamaged(own.Position, damage);
-        _own.Take(own, _context.State.Leader, _context.State.Tick);
-        Judge(own.Position, _rounds.TakeOwn(own));
+        if (local.Damage is { } damage)
+            _context.Observer.StateDamaged(local.Position, damage);
+        _localDigests.Add(local, _context.State.Leader, _context.State.Tick);
+        CompareWithMajority(local.Position, _rounds.RecordLocalDigest(local));
     }
 
     /// <summary>Handles a digest or a verdict from another member.</summary>
-    public void Heard(NodeId from, AttestationNotice notice)
+    public void OnNotice(NodeId from, AttestationNotice notice)
     {
-        ReadOnlyMemory<byte> majority = notice is SliceNotice slice ? _rounds.Take(from, slice) : notice.Digest;
-        Judge(notice.Position, majority);
+        ReadOnlyMemory<byte> majority = notice is SliceNotice slice ? _rounds.RecordDigest(from, slice) : notice.Digest;
+        CompareWithMajority(notice.Position, majority);
     }
 
     /// <summary>Called after a snapshot has replaced the local state.</summary>
-    public void Replaced()
+    public void OnStateReplaced()
     {
-        _own.Replaced();
+        _localDigests.Reset();
         Damage = null;
     }
 
-    private void Judge(LogPosition position, ReadOnlyMemory<byte> majority)
+    private void CompareWithMajority(LogPosition position, ReadOnlyMemory<byte> majority)
     {
         if (majority.IsEmpty)
             return;
-        bool wasSound = Diverged is null;
-        if (_own.Judge(position, majority.Span))
+        bool wasConsistent = Diverged is null;
+        if (_localDigests.CompareWithMajority(position, majority.Span))
             _context.Observer.StateConfirmed(position);
-        else if (wasSound && Diverged is { } slice)
+        else if (wasConsistent && Diverged is { } slice)
             _context.Observer.StateDiverged(slice.Position, Describe(slice));
-        if (_rebuilds == 0 || !_own.IsWholeSound)
+        if (_rebuilds == 0 || !_localDigests.IsFullyVerified)
             return;
         _rebuilds = 0;
         _context.Log.Trust();

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>The digests that the leader has received for one slice at one log position.</summary>
 internal sealed class AttestationRound(LogPosition position, ReadOnlyMemory<byte> from)
 {
-    private readonly SortedList<NodeId, ReadOnlyMemory<byte>> _held = [];
+    private readonly SortedList<NodeId, ReadOnlyMemory<byte>> _digests = [];
 
     public LogPosition Position { get; } = position;
 
@@ -22,21 +22,21 @@ internal sealed class AttestationRound(LogPosition position, ReadOnlyMemory<byte
     /// <returns>
     /// Whether a majority has newly formed. All digests are checked, because the voters may have changed since the others responded.
     /// </returns>
-    public bool Take(NodeId member, ReadOnlyMemory<byte> digest, Configuration configuration)
+    public bool RecordDigest(NodeId member, ReadOnlyMemory<byte> digest, Configuration configuration)
     {
-        _held[member] = digest;
+        _digests[member] = digest;
         if (!Majority.IsEmpty)
             return false;
-        foreach (ReadOnlyMemory<byte> held in _held.Values)
+        foreach (ReadOnlyMemory<byte> reported in _digests.Values)
         {
-            if (!held.IsEmpty && IsMajority(held.Span, configuration))
-                Majority = held;
+            if (!reported.IsEmpty && IsMajority(reported.Span, configuration))
+                Majority = reported;
         }
         return !Majority.IsEmpty;
     }
 
     /// <summary>Returns true, once, when all voters that store data have responded and no digest has a majority.</summary>
-    public bool BecomesDisputed(Configuration configuration)
+    public bool TryMarkDisputed(Configuration configuration)
     {
         if (IsDisputed || !Majority.IsEmpty || !IsComplete(configuration))
             return false;
@@ -44,51 +44,52 @@ internal sealed class AttestationRound(LogPosition position, ReadOnlyMemory<byte
     }
 
     /// <summary>Whether the digests differ, none has a majority, and some voters that store data have not responded yet.</summary>
-    public bool IsOpen(Configuration configuration) => Majority.IsEmpty && Groups() > 1 && !IsComplete(configuration);
+    public bool IsUndecided(Configuration configuration) => Majority.IsEmpty && CountDistinctDigests() > 1 && !IsComplete(configuration);
 
     /// <summary>Lists each member's digest, for the log.</summary>
-    public string Describe() => string.Join(", ", _held.Select(static held => held.Value.IsEmpty
-        ? $"member {held.Key} cannot read its state"
-        : $"member {held.Key} has {Convert.ToHexStringLower(held.Value.Span[..Math.Min(8, held.Value.Length)])}"));
+    public string Describe() => string.Join(", ", _digests.Select(static reported => reported.Value.IsEmpty
+        ? $"member {reported.Key} cannot read its state"
+        : $"member {reported.Key} has {Convert.ToHexStringLower(reported.Value.Span[..Math.Min(8, reported.Value.Length)])}"));
 
     /// <summary>Counts the given members that store data, which excludes witnesses.</summary>
-    public static int Keepers(Configuration configuration, ReadOnlySpan<NodeId> members)
+    public static int CountDataMembers(Configuration configuration, ReadOnlySpan<NodeId> members)
     {
-        int keepers = 0;
+        int count = 0;
         foreach (NodeId member in members)
-            keepers += configuration.IsWitness(member) ? 0 : 1;
-        return keepers;
+            count += configuration.IsWitness(member) ? 0 : 1;
+        return count;
     }
 
     // A joint configuration requires a majority of both voter sets.
     private bool IsMajority(ReadOnlySpan<byte> digest, Configuration configuration)
     {
-        bool holds = Holders(digest, configuration, configuration.Voters) > Keepers(configuration, configuration.Voters) / 2;
-        return holds && (!configuration.IsJoint
-            || Holders(digest, configuration, configuration.VotersOutgoing) > Keepers(configuration, configuration.VotersOutgoing) / 2);
+        bool hasMajority = CountMatching(digest, configuration, configuration.Voters) > CountDataMembers(configuration, configuration.Voters) / 2;
+        return hasMajority && (!configuration.IsJoint
+            || CountMatching(digest, configuration, configuration.VotersOutgoing) > CountDataMembers(
+                configuration, configuration.VotersOutgoing) / 2);
     }
 
-    private int Holders(ReadOnlySpan<byte> digest, Configuration configuration, ReadOnlySpan<NodeId> voters)
+    private int CountMatching(ReadOnlySpan<byte> digest, Configuration configuration, ReadOnlySpan<NodeId> voters)
     {
-        int holders = 0;
+        int count = 0;
         foreach (NodeId voter in voters)
         {
-            bool holds = !configuration.IsWitness(voter) && _held.TryGetValue(voter, out ReadOnlyMemory<byte> held)
-                && held.Span.SequenceEqual(digest);
-            holders += holds ? 1 : 0;
+            bool matches = !configuration.IsWitness(voter) && _digests.TryGetValue(voter, out ReadOnlyMemory<byte> reported)
+                && reported.Span.SequenceEqual(digest);
+            count += matches ? 1 : 0;
         }
-        return holders;
+        return count;
     }
 
     private bool IsComplete(Configuration configuration)
     {
         foreach (NodeId member in configuration.Members())
         {
-            if (configuration.IsVoter(member) && !configuration.IsWitness(member) && !_held.ContainsKey(member))
+            if (configuration.IsVoter(member) && !configuration.IsWitness(member) && !_digests.ContainsKey(member))
                 return false;
         }
         return true;
     }
 
-    private int Groups() => _held.Values.DistinctBy(static digest => Convert.ToHexString(digest.Span)).Count();
+    private int CountDistinctDigests() => _digests.Values.DistinctBy(static digest => Convert.ToHexString(digest.Span)).Count();
 }

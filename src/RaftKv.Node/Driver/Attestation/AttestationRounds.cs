@@ -21,13 +21,13 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
     private Configuration _configuration = Configuration.Empty;
     private Term _term;
     private long _dueAt;
-    private long _requests;
-    private bool _awaitsOwn;
+    private long _lastRequestId;
+    private bool _awaitsLocalDigest;
 
     // Three fields: the start of the next slice, the log entry of the last slice, and whether other entries were appended during this pass.
-    private ReadOnlyMemory<byte> _next;
-    private LogIndex _last;
-    private bool _hasMoved;
+    private ReadOnlyMemory<byte> _nextSlice;
+    private LogIndex _lastSliceIndex;
+    private bool _hasNewEntries;
     private bool _isPassRunning;
 
     private bool _isPassDisputed;
@@ -35,7 +35,7 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
     /// <summary>Whether the members' states differ with no majority. Stays true until a whole pass finds no such slice.</summary>
     public bool IsDisputed { get; private set; }
 
-    public void Follow(Configuration configuration) => _configuration = configuration;
+    public void SetConfiguration(Configuration configuration) => _configuration = configuration;
 
     /// <summary>Proposes the next slice when it is due and there is something new to compare.</summary>
     public void Tick(long nowTick, RaftCore core, LogIndex applied, LogFormat active)
@@ -48,84 +48,84 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
         if (_term != core.Term)
             Begin(core.Term, nowTick);
         // An idle group stops comparing after one whole pass, so that it can quiesce.
-        bool isNews = _isPassRunning || applied > _last;
-        if (nowTick < _dueAt || _awaitsOwn || !isNews || AttestationRound.Keepers(_configuration, _configuration.Members()) < 2)
+        bool hasWork = _isPassRunning || applied > _lastSliceIndex;
+        if (nowTick < _dueAt || _awaitsLocalDigest || !hasWork || AttestationRound.CountDataMembers(_configuration, _configuration.Members()) < 2)
             return;
         // Repeat a slice whose digests differ until the missing members have responded.
-        if (_rounds.Count > 0 && _rounds[^1].IsOpen(_configuration))
-            _next = _rounds[^1].From;
-        ProposeResult named = core.Propose(++_requests, CommandEnvelope.Attestation(_next.Span));
-        if (named.Status != ProposeStatus.Appended)
+        if (_rounds.Count > 0 && _rounds[^1].IsUndecided(_configuration))
+            _nextSlice = _rounds[^1].From;
+        ProposeResult result = core.Propose(++_lastRequestId, CommandEnvelope.Attestation(_nextSlice.Span));
+        if (result.Status != ProposeStatus.Appended)
             return;
         _dueAt = nowTick + options.AttestationTicks;
-        _awaitsOwn = true;
-        if (_next.IsEmpty)
+        _awaitsLocalDigest = true;
+        if (_nextSlice.IsEmpty)
             (IsDisputed, _isPassDisputed) = (IsDisputed && _isPassDisputed, false);
-        _rounds.Add(new AttestationRound(named.Position, _next));
+        _rounds.Add(new AttestationRound(result.Position, _nextSlice));
         if (_rounds.Count > RoundsMax)
             _rounds.RemoveAt(0);
     }
 
     /// <summary>Records the local digest, which also gives the start of the next slice.</summary>
     /// <returns>The majority's digest, or empty if there is no majority yet.</returns>
-    public ReadOnlyMemory<byte> TakeOwn(AttestedInput own)
+    public ReadOnlyMemory<byte> RecordLocalDigest(AttestedInput local)
     {
-        if (_term == Term.Zero || Find(own.Position) is not { } round)
+        if (_term == Term.Zero || Find(local.Position) is not { } round)
             return default;
         if (round == _rounds[^1])
         {
-            _awaitsOwn = false;
-            _hasMoved |= !own.From.IsEmpty && own.Position.Index != _last.Next;
-            (_next, _last) = (own.Next, own.Position.Index);
-            bool isOver = _next.IsEmpty;
-            _isPassRunning = !isOver || _hasMoved;
-            _hasMoved &= !isOver;
+            _awaitsLocalDigest = false;
+            _hasNewEntries |= !local.From.IsEmpty && local.Position.Index != _lastSliceIndex.Next;
+            (_nextSlice, _lastSliceIndex) = (local.Next, local.Position.Index);
+            bool isPassComplete = _nextSlice.IsEmpty;
+            _isPassRunning = !isPassComplete || _hasNewEntries;
+            _hasNewEntries &= !isPassComplete;
         }
-        Take(options.Self, own.Digest, round);
+        RecordDigest(options.Self, local.Digest, round);
         return round.Majority;
     }
 
     /// <summary>Records another member's digest.</summary>
     /// <returns>The majority's digest if this one completed the majority; otherwise empty.</returns>
-    public ReadOnlyMemory<byte> Take(NodeId from, SliceNotice notice)
+    public ReadOnlyMemory<byte> RecordDigest(NodeId from, SliceNotice notice)
     {
-        long admitted = _configuration.IncarnationOf(from);
-        bool counts = _configuration.IsMember(from) && !_configuration.IsWitness(from)
-            && (admitted == 0 || admitted == notice.Incarnation);
-        if (_term == Term.Zero || !counts || Find(notice.Position) is not { } round)
+        long incarnation = _configuration.IncarnationOf(from);
+        bool isEligible = _configuration.IsMember(from) && !_configuration.IsWitness(from)
+            && (incarnation == 0 || incarnation == notice.Incarnation);
+        if (_term == Term.Zero || !isEligible || Find(notice.Position) is not { } round)
             return default;
-        bool wasJudged = !round.Majority.IsEmpty;
-        Take(from, notice.Digest, round);
-        if (wasJudged)
-            Tell(from, round);
-        return wasJudged ? default : round.Majority;
+        bool hadMajority = !round.Majority.IsEmpty;
+        RecordDigest(from, notice.Digest, round);
+        if (hadMajority)
+            SendVerdict(from, round);
+        return hadMajority ? default : round.Majority;
     }
 
-    private void Take(NodeId from, ReadOnlyMemory<byte> digest, AttestationRound round)
+    private void RecordDigest(NodeId from, ReadOnlyMemory<byte> digest, AttestationRound round)
     {
-        if (round.Take(from, digest, _configuration))
+        if (round.RecordDigest(from, digest, _configuration))
         {
             foreach (NodeId member in _configuration.Members())
             {
                 if (member != options.Self && !_configuration.IsWitness(member))
-                    Tell(member, round);
+                    SendVerdict(member, round);
             }
         }
-        else if (round.BecomesDisputed(_configuration))
+        else if (round.TryMarkDisputed(_configuration))
         {
-            bool isNews = !IsDisputed;
+            bool isNewDispute = !IsDisputed;
             IsDisputed = _isPassDisputed = true;
-            if (isNews)
+            if (isNewDispute)
                 observer.StateDisputed(round.Position, round.Describe());
         }
     }
 
-    private void Tell(NodeId member, AttestationRound round) =>
+    private void SendVerdict(NodeId member, AttestationRound round) =>
         transport.SendAttestation(member, new VerdictNotice(options.Group, round.Position, round.Majority));
 
     private void Begin(Term term, long nowTick)
     {
-        (_term, _dueAt, _awaitsOwn, _next, _last, _hasMoved, _isPassRunning) =
+        (_term, _dueAt, _awaitsLocalDigest, _nextSlice, _lastSliceIndex, _hasNewEntries, _isPassRunning) =
             (term, nowTick + options.AttestationTicks, false, default, LogIndex.Zero, false, false);
         _rounds.Clear();
     }

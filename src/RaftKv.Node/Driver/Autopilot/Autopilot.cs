@@ -7,11 +7,11 @@ namespace RaftKv.Node.Driver;
 /// Each member's side of health reporting and automatic membership. Reports to the leader and keeps the leader's response. On the leader, it also
 /// runs a <see cref="LeaderAutopilot"/>.
 /// </summary>
-internal sealed class Autopilot(DriverContext context, HandOver handOver, Membership membership)
+internal sealed class Autopilot(DriverContext context, LeaderHandOver handOver, Membership membership)
 {
     private readonly NodeDriverOptions _options = context.Options;
-    private LeaderAutopilot? _leading;
-    private LeaderReport? _heard;
+    private LeaderAutopilot? _leaderAutopilot;
+    private LeaderReport? _lastReport;
     private bool _isDraining;
     private bool _isStopping;
     private bool _isReleased;
@@ -24,26 +24,26 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
     private NodeId[]? _leavingLearners;
 
     /// <summary>The cluster's health, or null until the current leader has reported it.</summary>
-    public ClusterHealth? Health => Present?.Health;
+    public ClusterHealth? Health => CurrentReport?.Health;
 
     /// <summary>Whether this member is a spare, which means that no promotion to voter is pending. Always true with manual membership.</summary>
-    public bool IsSpare => !IsAutomatic || AboutThisRun is { IsSpare: true };
+    public bool IsSpare => !IsAutomatic || SessionReport is { IsSpare: true };
 
     /// <summary>Whether a leader has allowed this member to stop, because it is not a voter or no other member can replace it as a voter.</summary>
     public bool IsReleased => !IsAutomatic || _isReleased;
 
     /// <summary>Whether this member's exit may cost the cluster its quorum, and waiting for a replacement could prevent that.</summary>
     /// <remarks>The member also checks this locally, because the leader may be missing, newly elected or of an earlier release.</remarks>
-    public bool HoldsQuorum => CanHandOverVote && AboutThisRun is not { IsDispensable: true };
+    public bool IsNeededForQuorum => CanHandOverVote && SessionReport is not { IsDispensable: true };
 
     /// <summary>Whether no handover is pending, either of this member's voter role or of the leadership.</summary>
-    public bool IsSettled => !IsAutomatic || (!CanHandOverVote && Present is { IsLeaderLeaving: false });
+    public bool IsHandOverDone => !IsAutomatic || (!CanHandOverVote && CurrentReport is { IsLeaderLeaving: false });
 
     private bool IsAutomatic => _options.Voters > 0;
 
-    private LeaderReport? Present => _heard?.Term == context.Core.Term && context.Core.Leader != NodeId.None ? _heard : null;
+    private LeaderReport? CurrentReport => _lastReport?.Term == context.Core.Term && context.Core.Leader != NodeId.None ? _lastReport : null;
 
-    private LeaderReport? AboutThisRun => Present?.Session == _options.Session ? Present : null;
+    private LeaderReport? SessionReport => CurrentReport?.Session == _options.Session ? CurrentReport : null;
 
     private Configuration Latest => membership.Configuration;
 
@@ -54,12 +54,12 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
             (Configuration latest, Configuration committed) = (Latest, context.Core.ConfigurationAt(context.Core.Commit));
             if (!IsAutomatic || !(latest.IsVoter(_options.Self) || committed.IsVoter(_options.Self)))
                 return false;
-            bool isMoving = latest.IsJoint || committed.IsJoint || !(committed.Voters.IsEmpty || latest.Voters.SequenceEqual(committed.Voters));
-            return isMoving || latest.Voters.Length > _options.Voters || latest.Learners.ToArray().Except(_leavingLearners ?? []).Any();
+            bool isChanging = latest.IsJoint || committed.IsJoint || !(committed.Voters.IsEmpty || latest.Voters.SequenceEqual(committed.Voters));
+            return isChanging || latest.Voters.Length > _options.Voters || latest.Learners.ToArray().Except(_leavingLearners ?? []).Any();
         }
     }
 
-    private MemberReport Own => new(_options.Session, _isStopping || (_isDraining && Latest.IsVoter(_options.Self)), _options.Zone)
+    private MemberReport LocalReport => new(_options.Session, _isStopping || (_isDraining && Latest.IsVoter(_options.Self)), _options.Zone)
     {
         IsDraining = _isDraining && !_isStopping,
         Ordinal = _options.Ordinal,
@@ -72,7 +72,7 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
             : context.State.Tick;
 
     /// <summary>Notifies the leader immediately that the application has begun to shut down but still uses the member.</summary>
-    public void Draining()
+    public void OnDraining()
     {
         if (!IsAutomatic)
             handOver.Attempt(context.Core);
@@ -81,61 +81,61 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
     }
 
     /// <summary>Notifies the leader immediately that a stop was requested, so that the leader does not promote this member.</summary>
-    public void Stopping()
+    public void OnStopping()
     {
         if (IsAutomatic && !_isStopping)
             Announce(ref _isStopping);
     }
 
-    public void Heard(NodeId from, ReadOnlySpan<byte> bytes)
+    public void OnReport(NodeId from, ReadOnlySpan<byte> bytes)
     {
         if (MemberReport.Decode(bytes) is { } member)
-            Leading()?.Heard(from, member);
+            GetLeaderAutopilot()?.RecordReport(from, member);
         else if (LeaderReport.Decode(bytes) is { } leader && from == context.Core.Leader && leader.Term == context.Core.Term)
-            Take(leader);
+            ApplyReport(leader);
     }
 
     public void Tick()
     {
-        if (context.State.IsResting)
+        if (context.State.IsQuiesced)
             return;
-        if (Leading() is { } leading)
+        if (GetLeaderAutopilot() is { } leaderAutopilot)
         {
-            leading.Tick(Own);
-            Take(leading.Own);
+            leaderAutopilot.Tick(LocalReport);
+            ApplyReport(leaderAutopilot.LocalReport);
             return;
         }
 
         // Report at every tick until the leader responds, and during a shutdown, because the policy waits for those reports. A zone can be reported
         // later. With manual membership, report only to get the cluster's health in response.
-        bool isUrgent = IsAutomatic && (AboutThisRun is null || _isStopping || _isDraining);
+        bool isUrgent = IsAutomatic && (SessionReport is null || _isStopping || _isDraining);
         if (isUrgent || (context.State.Tick % _options.ElectionTicks == 0 && (IsAutomatic || Health is null)))
-            Tell();
+            SendReport();
     }
 
-    private LeaderAutopilot? Leading() => _leading = context.Core.Role != Role.Leader ? null
-        : _leading?.Term == context.Core.Term ? _leading
+    private LeaderAutopilot? GetLeaderAutopilot() => _leaderAutopilot = context.Core.Role != Role.Leader ? null
+        : _leaderAutopilot?.Term == context.Core.Term ? _leaderAutopilot
         : new LeaderAutopilot(context, handOver);
 
     private void Announce(ref bool phase)
     {
         phase = true;
         context.Core.Wake();
-        Tell();
+        SendReport();
     }
 
-    private void Take(LeaderReport? report)
+    private void ApplyReport(LeaderReport? report)
     {
-        _heard = report;
+        _lastReport = report;
         _contact = (InContactSince, context.State.Tick);
         _isReleased |= _isStopping && report is { IsReleased: true } && report.Session == _options.Session;
         if (IsAutomatic && report is not null)
             _leavingLearners = report.HasNoSuccessor ? Latest.Learners.ToArray() : null;
     }
 
-    private void Tell()
+    private void SendReport()
     {
         if (context.Core.Leader != NodeId.None && context.Core.Leader != _options.Self)
-            context.Transport.SendDatagram(context.Core.Leader, ReportHeardInput.ChannelOf(_options.Group), Own.Encode());
+            context.Transport.SendDatagram(context.Core.Leader, ReportHeardInput.ChannelOf(_options.Group), LocalReport.Encode());
     }
 }

@@ -16,7 +16,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private const int ProvenTimeouts = 180;
 
     private readonly Dictionary<NodeId, MemberReport> _reports = [];
-    private readonly Dictionary<NodeId, long> _fitSince = [];
+    private readonly Dictionary<NodeId, long> _eligibleSince = [];
     private readonly Dictionary<NodeId, long> _stoppingSince = [];
     private readonly Dictionary<NodeId, long> _behindSince = [];
     private readonly HashSet<NodeId> _released = [];
@@ -26,12 +26,12 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private readonly Dictionary<NodeId, long> _inheritedTicks = [];
 
     // The zones in which a long-running voter has recently shut down, each with its number of voters before that.
-    private readonly Dictionary<string, (int Voters, long Tick)> _vacated = [];
+    private readonly Dictionary<string, (int Voters, long Tick)> _vacatedZones = [];
     private long? _firstTick;
 
     // The commit index of one to two election timeouts ago. A member below it counts as behind. _next holds its replacement.
-    private LogIndex _due = commit;
-    private (long Tick, LogIndex Commit) _next = (0, commit);
+    private LogIndex _requiredIndex = commit;
+    private (long Tick, LogIndex Commit) _nextRequired = (0, commit);
 
     private long ProvenTicks => (long)ProvenTimeouts * options.ElectionTicks;
 
@@ -41,7 +41,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     /// <summary>
     /// Records a member's report. A shutdown is never undone, so a report of the same session with an earlier phase is stale and ignored.
     /// </summary>
-    public void Heard(NodeId member, MemberReport report)
+    public void RecordReport(NodeId member, MemberReport report)
     {
         if (ReportOf(member) is { } known && known.Session != report.Session)
         {
@@ -54,42 +54,42 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     }
 
     /// <summary>Records that a stopping member was allowed to exit.</summary>
-    public void Released(NodeId member) => _released.Add(member);
+    public void MarkReleased(NodeId member) => _released.Add(member);
 
     /// <summary>Returns a view of all members, ordered by ID. The leader is included through its own report.</summary>
-    public MemberView[] Look(RaftStatus status, long nowTick)
+    public MemberHealth[] AssessMembers(RaftStatus status, long nowTick)
     {
         Configuration configuration = status.Configuration;
         _firstTick ??= nowTick;
-        if (nowTick - _next.Tick >= options.ElectionTicks)
-            (_due, _next) = (_next.Commit, (nowTick, status.Commit));
-        foreach (NodeId gone in _reports.Keys.Union(_behindSince.Keys).Except(configuration.Members()).ToArray())
+        if (nowTick - _nextRequired.Tick >= options.ElectionTicks)
+            (_requiredIndex, _nextRequired) = (_nextRequired.Commit, (nowTick, status.Commit));
+        foreach (NodeId removed in _reports.Keys.Union(_behindSince.Keys).Except(configuration.Members()).ToArray())
         {
-            Forget(gone);
+            Forget(removed);
             // Unlike the other records, these survive the member's restart: a voter that restarts before it has caught up is still failing.
-            _behindSince.Remove(gone);
-            _crashed.Remove(gone);
+            _behindSince.Remove(removed);
+            _crashed.Remove(removed);
         }
         PeerStatus self =
             new(status.Self, PeerState.Replicate, status.Last.Index, default, 0, 0, Active: true, status.Formats) { HasAnswered = true };
-        MemberView[] members = [.. status.Peers.Append(self).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)
-            .Select(peer => View(peer, configuration, nowTick))];
+        MemberHealth[] members = [.. status.Peers.Append(self).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)
+            .Select(peer => AssessMember(peer, configuration, nowTick))];
         TrackVacatedZones(members, nowTick);
         return members;
     }
 
-    private void TrackVacatedZones(MemberView[] members, long nowTick)
+    private void TrackVacatedZones(MemberHealth[] members, long nowTick)
     {
-        foreach (MemberView member in members)
+        foreach (MemberHealth member in members)
         {
-            if (member is { Votes: true, IsStopping: true, Zone: { } zone } && member.UptimeTicks >= ProvenTicks)
-                _vacated.TryAdd(zone, (members.Count(other => other.Votes && other.Zone == zone), nowTick));
+            if (member is { HasVote: true, IsStopping: true, Zone: { } zone } && member.UptimeTicks >= ProvenTicks)
+                _vacatedZones.TryAdd(zone, (members.Count(other => other.HasVote && other.Zone == zone), nowTick));
         }
-        foreach ((string zone, (int voters, long tick)) in _vacated)
+        foreach ((string zone, (int voters, long tick)) in _vacatedZones)
         {
-            int remaining = members.Count(member => member is { Votes: true, IsStopping: false } && member.Zone == zone);
+            int remaining = members.Count(member => member is { HasVote: true, IsStopping: false } && member.Zone == zone);
             if (remaining >= voters || nowTick - tick > ProvenTicks)
-                _vacated.Remove(zone);
+                _vacatedZones.Remove(zone);
         }
     }
 
@@ -103,45 +103,45 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         return (steadyTicks ?? 0) + _inheritedTicks.GetValueOrDefault(member);
     }
 
-    private MemberView View(PeerStatus peer, Configuration configuration, long nowTick)
+    private MemberHealth AssessMember(PeerStatus peer, Configuration configuration, long nowTick)
     {
         MemberReport? report = ReportOf(peer.Peer);
-        bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _due);
+        bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _requiredIndex);
         bool isSteady = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
             && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0
             && peer.Formats?.Covers(configuration.Format) == true;
-        long? steadyTicks = Track(_fitSince, peer.Peer, isSteady, nowTick);
+        long? steadyTicks = TrackDuration(_eligibleSince, peer.Peer, isSteady, nowTick);
         long uptimeTicks = (long)(report?.UptimeTimeouts ?? 0) * options.ElectionTicks;
         long stableTicks = StableTicks(peer.Peer, steadyTicks, uptimeTicks, nowTick);
         if (stableTicks >= ProvenTicks)
             _crashed.Remove(peer.Peer);
-        return new MemberView(peer.Peer, MemberKinds.Of(peer.Peer, configuration))
+        return new MemberHealth(peer.Peer, MemberKinds.Of(peer.Peer, configuration))
         {
             IsLeader = peer.Peer == options.Self,
-            SilentTicks = peer.SilentTicks,
-            IsAbsent = peer.SilentTicks >= (peer.HasAnswered ? 2 : 1) * options.ElectionTicks,
+            UnreachableTicks = peer.SilentTicks,
+            IsUnreachable = peer.SilentTicks >= (peer.HasAnswered ? 2 : 1) * options.ElectionTicks,
             IsBehind = isBehind,
-            BehindTicks = Track(_behindSince, peer.Peer, isBehind, nowTick) ?? 0,
+            BehindTicks = TrackDuration(_behindSince, peer.Peer, isBehind, nowTick) ?? 0,
             IsStopping = report is { IsShuttingDown: true },
             IsDraining = report is { IsDraining: true },
-            StoppingTicks = Track(_stoppingSince, peer.Peer, report is { IsShuttingDown: true }, nowTick) ?? 0,
+            StoppingTicks = TrackDuration(_stoppingSince, peer.Peer, report is { IsShuttingDown: true }, nowTick) ?? 0,
             IsReleased = _released.Contains(peer.Peer),
             // Only a member that is responding right now may be promoted.
-            FitTicks = peer.SilentTicks <= 2 * options.HeartbeatTicks ? steadyTicks : null,
-            IsProven = stableTicks >= ProvenTicks,
+            EligibleTicks = peer.SilentTicks <= 2 * options.HeartbeatTicks ? steadyTicks : null,
+            IsStable = stableTicks >= ProvenTicks,
             StableTicks = stableTicks,
             UptimeTicks = Math.Max(uptimeTicks, stableTicks),
             HasCrashed = _crashed.Contains(peer.Peer),
-            IsInVacatedZone = report?.Zone is { } zone && _vacated.ContainsKey(zone),
+            IsInVacatedZone = report?.Zone is { } zone && _vacatedZones.ContainsKey(zone),
             Zone = report?.Zone,
             Ordinal = report?.Ordinal,
         };
     }
 
     // Returns for how many ticks a condition has held without interruption, or null if it does not hold.
-    private static long? Track(Dictionary<NodeId, long> since, NodeId member, bool holds, long nowTick)
+    private static long? TrackDuration(Dictionary<NodeId, long> since, NodeId member, bool condition, long nowTick)
     {
-        if (!holds)
+        if (!condition)
         {
             since.Remove(member);
             return null;
@@ -155,7 +155,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private void Forget(NodeId member)
     {
         _reports.Remove(member);
-        _fitSince.Remove(member);
+        _eligibleSince.Remove(member);
         _inheritedTicks.Remove(member);
         _stoppingSince.Remove(member);
         _released.Remove(member);

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>
 /// The leader's side of the autopilot, for one term. Assesses the members, reports the cluster's health to them, and executes the policy's decisions.
 /// </summary>
-internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
+internal sealed class LeaderAutopilot(DriverContext context, LeaderHandOver handOver)
 {
     // Election timeouts after which an unchanged report is resent, because it may have been lost.
     private const int RepeatTimeouts = 5;
@@ -15,44 +15,44 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
     private readonly NodeDriverOptions _options = context.Options;
     private readonly FailureDetector _detector = new(context.Options, context.Core.Commit);
     private readonly Dictionary<NodeId, (LeaderReport Report, long Tick)> _sent = [];
-    private readonly PolicyRules? _rules = context.Options.Voters == 0 ? null : new PolicyRules(
+    private readonly MembershipRules? _rules = context.Options.Voters == 0 ? null : new MembershipRules(
         context.Options.Voters, SteadyTicks: context.Options.ElectionTicks, context.Options.ReplaceVoterTicks, context.Options.RemoveMemberTicks);
 
     private ClusterHealth? _health;
-    private long _lookAtTick;
+    private long _nextAssessmentTick;
 
     public Term Term { get; } = context.Core.Term;
 
     /// <summary>The leader's report to itself. Null before the first assessment.</summary>
-    public LeaderReport? Own { get; private set; }
+    public LeaderReport? LocalReport { get; private set; }
 
     /// <summary>Records a member's report. The response is sent after the next assessment.</summary>
-    public void Heard(NodeId member, MemberReport report)
+    public void RecordReport(NodeId member, MemberReport report)
     {
-        _detector.Heard(member, report);
+        _detector.RecordReport(member, report);
         _sent.Remove(member);
         if (report.IsShuttingDown)
             context.Core.Wake();
     }
 
-    /// <param name="own">The leader's own member report.</param>
-    public void Tick(MemberReport own)
+    /// <param name="localReport">The leader's own member report.</param>
+    public void Tick(MemberReport localReport)
     {
         // With manual membership, assess only twice per election timeout, because a host may lead thousands of groups.
-        if (_rules is null && _health is not null && context.State.Tick < _lookAtTick)
+        if (_rules is null && _health is not null && context.State.Tick < _nextAssessmentTick)
             return;
-        _lookAtTick = context.State.Tick + _options.ElectionTicks / 2;
-        _detector.Heard(_options.Self, own);
+        _nextAssessmentTick = context.State.Tick + _options.ElectionTicks / 2;
+        _detector.RecordReport(_options.Self, localReport);
         RaftStatus status = context.Core.Status;
-        MemberView[] members = _detector.Look(status, context.State.Tick);
-        bool isSettled = status.Commit >= status.ConfigurationIndex && !status.Configuration.IsJoint;
+        MemberHealth[] members = _detector.AssessMembers(status, context.State.Tick);
+        bool isConfigStable = status.Commit >= status.ConfigurationIndex && !status.Configuration.IsJoint;
         Assess(members, status);
-        Report(members, status.Configuration, isSettled);
-        if (_rules is not null && isSettled && handOver.Target == NodeId.None && MembershipPolicy.Decide(members, _rules) is { } decision)
-            CarryOut(decision, status.Configuration);
+        Report(members, status.Configuration, isConfigStable);
+        if (_rules is not null && isConfigStable && handOver.Target == NodeId.None && MembershipPolicy.Decide(members, _rules) is { } decision)
+            Execute(decision, status.Configuration);
     }
 
-    private void Assess(MemberView[] members, RaftStatus status)
+    private void Assess(MemberHealth[] members, RaftStatus status)
     {
         // A new leader reports no health until each peer has responded or timed out.
         if (_health is null && status.Peers.Any(peer => !peer.HasAnswered && peer.SilentTicks < _options.ElectionTicks))
@@ -65,22 +65,23 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
         _health = health;
     }
 
-    private void Report(MemberView[] members, Configuration configuration, bool isSettled)
+    private void Report(MemberHealth[] members, Configuration configuration, bool isConfigStable)
     {
-        foreach (NodeId gone in _sent.Keys.Where(member => !configuration.IsMember(member)).ToArray())
-            _sent.Remove(gone);
+        foreach (NodeId removed in _sent.Keys.Where(member => !configuration.IsMember(member)).ToArray())
+            _sent.Remove(removed);
         bool hasVacancy = _rules is not null && (configuration.IsJoint || MembershipPolicy.HasVacancy(members, _rules));
         bool hasNoSuccessor = _rules is not null && !configuration.IsJoint && !MembershipPolicy.HasSuccessor(members, _rules);
-        bool isQuorumSafe = _rules is not null && isSettled && MembershipPolicy.HasQuorumOfFitVoters(members);
-        bool keepsVotes = _rules is null || (isSettled && (hasNoSuccessor || (isQuorumSafe && !MembershipPolicy.MayRelieve(members, _rules))));
+        bool isQuorumSafe = _rules is not null && isConfigStable && MembershipPolicy.HasHealthyQuorum(members);
+        bool keepsVotes = _rules is null
+            || (isConfigStable && (hasNoSuccessor || (isQuorumSafe && !MembershipPolicy.CanReplaceVoter(members, _rules))));
         bool isLeaderLeaving = members.Any(member => member is { IsLeader: true, IsStopping: true })
-            && members.Any(member => member.FitTicks is not null);
+            && members.Any(member => member.EligibleTicks is not null);
         Configuration committed = context.Core.ConfigurationAt(context.Core.Commit);
-        foreach (MemberView member in members)
+        foreach (MemberHealth member in members)
         {
-            bool isReleased = member is { IsStopping: true, IsDraining: false } && (keepsVotes || (!member.Votes && !committed.IsVoter(member.Id)));
+            bool isReleased = member is { IsStopping: true, IsDraining: false } && (keepsVotes || (!member.HasVote && !committed.IsVoter(member.Id)));
             isReleased &= !member.IsLeader || _rules is null || !MembershipPolicy.HasStoppingLearner(members);
-            bool isSpare = _rules is null || (member is { Votes: false, FitTicks: not null } && !hasVacancy);
+            bool isSpare = _rules is null || (member is { HasVote: false, EligibleTicks: not null } && !hasVacancy);
             LeaderReport report = new(Term, _detector.ReportOf(member.Id)?.Session ?? 0, isReleased, isSpare, _health)
             {
                 IsDispensable = member.IsStopping && isQuorumSafe,
@@ -88,11 +89,11 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
                 IsLeaderLeaving = isLeaderLeaving,
             };
             if (member.IsLeader)
-                Own = report;
+                LocalReport = report;
             else
                 Send(member.Id, report);
             if (isReleased)
-                _detector.Released(member.Id);
+                _detector.MarkReleased(member.Id);
         }
     }
 
@@ -108,15 +109,15 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
     }
 
     // If the core rejects the decision, the next tick decides again.
-    private void CarryOut(MembershipDecision decision, Configuration configuration)
+    private void Execute(MembershipDecision decision, Configuration configuration)
     {
         if (!decision.Removed.All(member => TryRecordRemoval(member, configuration)))
             return;
-        bool isTaken = decision.NextLeader != NodeId.None
+        bool isAccepted = decision.NextLeader != NodeId.None
             ? handOver.Attempt(context.Core, decision.NextLeader)
             : context.Core.ChangeMembership(decision.Steps()).Status == ChangeStatus.Appended;
-        if (isTaken)
-            context.Observer.MembershipDecided(decision.Words);
+        if (isAccepted)
+            context.Observer.MembershipDecided(decision.Description);
     }
 
     // The record precedes the change in the log, so no removal can be committed without it.
@@ -126,7 +127,7 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
             return true;
         Memory<byte> envelope = CommandEnvelope.Copy(command, new byte[CommandEnvelope.HeaderBytes + command.Length]);
         // No caller waits for the result.
-        CommandEnvelope.Seal(envelope.Span, NodeId.None, session: 0, requestId: 0);
+        CommandEnvelope.WriteHeader(envelope.Span, NodeId.None, session: 0, requestId: 0);
         return context.Core.Propose(requestId: 0, envelope).Status == ProposeStatus.Appended;
     }
 }

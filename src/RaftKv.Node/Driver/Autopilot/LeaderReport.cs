@@ -17,7 +17,7 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
     private const int FixedBytes = 26;
     private const int Released = 1;
     private const int Spare = 2;
-    private const int Known = 4;
+    private const int HasHealth = 4;
     private const int Degraded = 8;
     private const int Dispensable = 16;
     private const int NoSuccessor = 32;
@@ -44,7 +44,7 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
         byte[] bytes = new byte[FixedBytes + absent.Length * sizeof(long) + activityBytes];
         bytes[0] = Kind;
         bytes[1] = (byte)((IsReleased ? Released : 0) | (IsSpare ? Spare : 0)
-            | (Health is null ? 0 : Known) | (Health?.IsDegraded == true ? Degraded : 0)
+            | (Health is null ? 0 : HasHealth) | (Health?.IsDegraded == true ? Degraded : 0)
             | (IsDispensable ? Dispensable : 0) | (HasNoSuccessor ? NoSuccessor : 0) | (IsLeaderLeaving ? LeaderLeaving : 0));
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(10), Session);
@@ -70,7 +70,7 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
         NodeId[] absent = new NodeId[count];
         for (int i = 0; i < count; i++)
             absent[i] = new NodeId(BinaryPrimitives.ReadInt64LittleEndian(bytes[(FixedBytes + i * sizeof(long))..]));
-        ClusterHealth? health = (bytes[1] & Known) == 0 ? null : new()
+        ClusterHealth? health = (bytes[1] & HasHealth) == 0 ? null : new()
         {
             FailuresTolerated = BinaryPrimitives.ReadUInt16LittleEndian(bytes[18..]),
             Voters = BinaryPrimitives.ReadUInt16LittleEndian(bytes[20..]),

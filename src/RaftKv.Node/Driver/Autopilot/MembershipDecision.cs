@@ -4,8 +4,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>One step of automatic membership: a configuration change or a leadership transfer.</summary>
-/// <param name="Words">The action and its reason, as one sentence.</param>
-internal sealed record MembershipDecision(string Words)
+/// <param name="Description">The action and its reason, as one sentence.</param>
+internal sealed record MembershipDecision(string Description)
 {
     public IReadOnlyList<NodeId> Promoted { get; init; } = [];
 

@@ -13,64 +13,67 @@ internal static class MembershipPolicy
     /// <summary>Returns the most urgent step, or null if nothing is to be done.</summary>
     /// <param name="members">All members, ordered by ID. The configuration must not be joint.</param>
     /// <param name="rules">The target number of voters and the timeouts.</param>
-    public static MembershipDecision? Decide(IReadOnlyList<MemberView> members, PolicyRules rules)
+    public static MembershipDecision? Decide(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
         // Without a quorum a change cannot be committed, and would only obstruct a recovery.
-        if (!IsQuorum(members, member => !member.IsAbsent))
+        if (!IsQuorum(members, member => !member.IsUnreachable))
             return null;
-        return Relieve(members, rules) ?? Grow(members, rules) ?? Shrink(members, rules) ?? Prune(members, rules) ?? StepDown(members)
-            ?? Prefer(members) ?? TolerateZoneLoss(members, rules);
+        return ReplaceFailedVoter(members, rules) ?? Grow(members, rules) ?? Shrink(members, rules) ?? Prune(members, rules) ?? StepDown(members)
+            ?? Rebalance(members) ?? TolerateZoneLoss(members, rules);
     }
 
     /// <summary>
     /// Whether the cluster needs another voter. A learner is then promoted once it has been fit for long enough and any failing voter has timed out.
     /// </summary>
-    public static bool HasVacancy(IReadOnlyList<MemberView> members, PolicyRules rules)
+    public static bool HasVacancy(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        MemberView[] later = [.. members.Select(member => member.IsAbsent || member.IsBehind ? member with { SilentTicks = long.MaxValue } : member)];
-        PolicyRules atOnce = rules with { SteadyTicks = 0 };
-        return (Relieve(later, atOnce) ?? Grow(later, atOnce)) is not null;
+        MemberHealth[] projected =
+            [.. members.Select(member => member.IsUnreachable || member.IsBehind ? member with { UnreachableTicks = long.MaxValue } : member)];
+        MembershipRules immediateRules = rules with { SteadyTicks = 0 };
+        return (ReplaceFailedVoter(projected, immediateRules) ?? Grow(projected, immediateRules)) is not null;
     }
 
     /// <summary>
     /// Whether a stopping voter will be demoted if it waits, because there is a surplus voter or a reachable learner to replace it.
     /// </summary>
-    public static bool MayRelieve(IReadOnlyList<MemberView> members, PolicyRules rules) =>
-        members.Count(member => member.Votes) > rules.Voters
-        || members.Any(member => member is { Kind: MemberKind.Learner, IsAbsent: false, IsStopping: false });
+    public static bool CanReplaceVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules) =>
+        members.Count(member => member.HasVote) > rules.Voters
+        || members.Any(member => member is { Kind: MemberKind.Learner, IsUnreachable: false, IsStopping: false });
 
     /// <summary>
     /// Whether a voter could ever be demoted: there is a surplus voter, or a learner that is not stopping, even if that learner is slow or
     /// unreachable.
     /// </summary>
-    public static bool HasSuccessor(IReadOnlyList<MemberView> members, PolicyRules rules) =>
-        members.Count(member => member.Votes) > rules.Voters || members.Any(member => member is { Votes: false, IsStopping: false });
+    public static bool HasSuccessor(IReadOnlyList<MemberHealth> members, MembershipRules rules) =>
+        members.Count(member => member.HasVote) > rules.Voters || members.Any(member => member is { HasVote: false, IsStopping: false });
 
     /// <summary>Whether the voters that respond, have caught up and are not stopping are a quorum.</summary>
-    public static bool HasQuorumOfFitVoters(IReadOnlyList<MemberView> members) => IsQuorum(members, member => member.FitTicks is not null);
+    public static bool HasHealthyQuorum(IReadOnlyList<MemberHealth> members) => IsQuorum(members, member => member.EligibleTicks is not null);
 
     /// <summary>
     /// Whether a learner is stopping. A stopping leader removes that learner first, because the next leader would not know that the learner has left
     /// permanently.
     /// </summary>
-    public static bool HasStoppingLearner(IReadOnlyList<MemberView> members) =>
-        members.Any(member => member is { Votes: false, IsStopping: true, IsDraining: false });
+    public static bool HasStoppingLearner(IReadOnlyList<MemberHealth> members) =>
+        members.Any(member => member is { HasVote: false, IsStopping: true, IsDraining: false });
 
-    private static bool IsQuorum(IReadOnlyList<MemberView> members, Func<MemberView, bool> isAvailable) =>
-        !QuorumLoss.IsLost(members.Count(member => member.Votes), members.Count(member => member.Votes && isAvailable(member)));
+    private static bool IsQuorum(IReadOnlyList<MemberHealth> members, Func<MemberHealth, bool> isAvailable) =>
+        !QuorumLoss.IsLost(members.Count(member => member.HasVote), members.Count(member => member.HasVote && isAvailable(member)));
 
     // Replaces a voter that is dead, cannot write or is stopping. A stopping voter may return soon, so the other failed voters are replaced first.
     // The leader is replaced last.
-    private static MembershipDecision? Relieve(IReadOnlyList<MemberView> members, PolicyRules rules)
+    private static MembershipDecision? ReplaceFailedVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        bool isSurplus = members.Count(member => member.Votes) > rules.Voters;
-        IEnumerable<MemberView> failed = members
+        bool isSurplus = members.Count(member => member.HasVote) > rules.Voters;
+        IEnumerable<MemberHealth> failed = members
             .Where(member => member.Kind == MemberKind.Voter
-                && (member.IsStopping || member.SilentTicks >= rules.ReplaceTicks || member.BehindTicks >= rules.ReplaceTicks))
+                && (member.IsStopping || member.UnreachableTicks >= rules.ReplaceTicks || member.BehindTicks >= rules.ReplaceTicks))
             .OrderBy(member => member.IsLeader).ThenBy(member => member.IsStopping);
-        foreach (MemberView voter in failed)
+        foreach (MemberHealth voter in failed)
         {
-            MemberView? successor = isSurplus ? null : Successors(members, voter.IsStopping ? 0 : rules.SteadyTicks, without: voter).FirstOrDefault();
+            MemberHealth? successor = isSurplus
+                ? null
+                : Successors(members, voter.IsStopping ? 0 : rules.SteadyTicks, excluded: voter).FirstOrDefault();
             if ((successor is null && !isSurplus) || (voter.IsLeader && HasStoppingLearner(members)))
                 continue;
 
@@ -80,7 +83,7 @@ internal static class MembershipPolicy
             if (voter.IsLeader && NextLeader(members) is { } next)
                 return new($"Leadership moves to member {next.Id}, because leader {voter.Id} is shutting down.") { NextLeader = next.Id };
             string reason = voter.IsStopping ? "it is shutting down"
-                : voter.IsAbsent ? "it has been unreachable for longer than ReplaceVoterAfter"
+                : voter.IsUnreachable ? "it has been unreachable for longer than ReplaceVoterAfter"
                 : "it has lagged behind the log for longer than ReplaceVoterAfter (check its disk)";
             return successor is null
                 ? new($"Member {voter.Id} becomes a learner, because {reason} and there are surplus voters.") { Demoted = [voter.Id] }
@@ -91,9 +94,9 @@ internal static class MembershipPolicy
 
     // Adds voters, but only to reach an odd number. An even number tolerates no more failures than the odd number below it. With two voters, neither
     // could be restarted.
-    private static MembershipDecision? Grow(IReadOnlyList<MemberView> members, PolicyRules rules)
+    private static MembershipDecision? Grow(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        int voters = members.Count(member => member.Votes);
+        int voters = members.Count(member => member.HasVote);
         int step = Math.Min(rules.Voters - voters, voters % 2 == 0 ? 1 : 2);
         List<NodeId> promoted = [];
         while (promoted.Count < step && Successors(members, rules.SteadyTicks).FirstOrDefault() is { } successor)
@@ -108,64 +111,64 @@ internal static class MembershipPolicy
 
     // Demotes a surplus voter, but only if the number of voters is even. With an odd number that would lower the fault tolerance, so the demotion
     // waits until a voter stops or dies.
-    private static MembershipDecision? Shrink(IReadOnlyList<MemberView> members, PolicyRules rules)
+    private static MembershipDecision? Shrink(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        int voters = members.Count(member => member.Votes);
+        int voters = members.Count(member => member.HasVote);
         if (voters <= rules.Voters || voters % 2 != 0)
             return null;
-        MemberView? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false })
+        MemberHealth? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false })
             .OrderBy(member => member.IsHealthy).ThenByDescending(member => VotersIn(members, member.Zone)).FirstOrDefault();
         return voter is null
             ? null
             : new($"Member {voter.Id} becomes a learner, because Voters is {rules.Voters} and the cluster has {voters}.") { Demoted = [voter.Id] };
     }
 
-    private static MembershipDecision? Prune(IReadOnlyList<MemberView> members, PolicyRules rules)
+    private static MembershipDecision? Prune(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        NodeId[] stopped = [.. members.Where(member => member is { Votes: false, IsReleased: true } or
-            { Votes: false, IsStopping: true, IsAbsent: true }).Select(member => member.Id)];
+        NodeId[] stopped = [.. members.Where(member => member is { HasVote: false, IsReleased: true } or
+            { HasVote: false, IsStopping: true, IsUnreachable: true }).Select(member => member.Id)];
         if (stopped.Length > 0)
             return new($"Removing {MemberListText.Of(stopped)}, because of a graceful shutdown.") { Removed = stopped };
-        NodeId[] dead = [.. members.Where(member => !member.Votes && member.SilentTicks >= rules.RemoveTicks).Select(member => member.Id)];
+        NodeId[] dead = [.. members.Where(member => !member.HasVote && member.UnreachableTicks >= rules.RemoveTicks).Select(member => member.Id)];
         return dead.Length > 0
             ? new($"Removing {MemberListText.Of(dead)}, because no response arrived within RemoveMemberAfter.") { Removed = dead }
             : null;
     }
 
     // Transfers leadership as soon as the leader drains, even if it must remain a voter, because it may be killed at any moment.
-    private static MembershipDecision? StepDown(IReadOnlyList<MemberView> members) =>
+    private static MembershipDecision? StepDown(IReadOnlyList<MemberHealth> members) =>
         members.FirstOrDefault(member => member is { IsLeader: true, IsDraining: true }) is { } leader && NextLeader(members) is { } next
             ? new($"Leadership moves to member {next.Id}, because leader {leader.Id} is shutting down.") { NextLeader = next.Id }
             : null;
 
     // Swaps a voter for a better placed learner. Nothing has failed, so the swap only adds risk, and requires a proven learner and a quorum of proven
     // voters.
-    private static MembershipDecision? Prefer(IReadOnlyList<MemberView> members) =>
-        members.All(member => !member.Votes || member.FitTicks is not null) && IsQuorum(members, member => member.IsProven)
-            ? Spread(members) ?? PreferLowOrdinals(members)
+    private static MembershipDecision? Rebalance(IReadOnlyList<MemberHealth> members) =>
+        members.All(member => !member.HasVote || member.EligibleTicks is not null) && IsQuorum(members, member => member.IsStable)
+            ? SpreadAcrossZones(members) ?? PreferLowOrdinals(members)
             : null;
 
     // A bootstrap or a rollout can leave a quorum in one zone, and then no learner is proven yet. So a single swap that ends this state may promote
     // a learner that is about as old as that zone's youngest voter, or that succeeds a voter of its own zone. If it crashes, a quorum remains.
-    private static MembershipDecision? TolerateZoneLoss(IReadOnlyList<MemberView> members, PolicyRules rules)
+    private static MembershipDecision? TolerateZoneLoss(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        MemberView[] voters = [.. members.Where(member => member.Votes)];
+        MemberHealth[] voters = [.. members.Where(member => member.HasVote)];
         int tolerated = (voters.Length - 1) / 2;
-        MemberView[] crowded = [.. voters.Where(member => VotersIn(members, member.Zone) > tolerated).OrderBy(member => member.UptimeTicks)];
-        if (crowded.Length != tolerated + 1 || voters.Any(member => member.FitTicks is null || member.Zone is null))
+        MemberHealth[] crowded = [.. voters.Where(member => VotersIn(members, member.Zone) > tolerated).OrderBy(member => member.UptimeTicks)];
+        if (crowded.Length != tolerated + 1 || voters.Any(member => member.EligibleTicks is null || member.Zone is null))
             return null;
-        MemberView? voter = crowded.FirstOrDefault(member => member is { Kind: MemberKind.Voter, IsLeader: false });
-        MemberView? successor = Successors(members, rules.SteadyTicks).FirstOrDefault(learner => learner is { Zone: not null, HasCrashed: false }
+        MemberHealth? voter = crowded.FirstOrDefault(member => member is { Kind: MemberKind.Voter, IsLeader: false });
+        MemberHealth? successor = Successors(members, rules.SteadyTicks).FirstOrDefault(learner => learner is { Zone: not null, HasCrashed: false }
             && VotersIn(members, learner.Zone) < tolerated && (learner.IsInVacatedZone || 2 * learner.StableTicks > crowded[0].UptimeTicks));
         return voter is null || successor is null ? null : Swap(voter, successor, $"the quorum would not survive the loss of zone {voter.Zone}");
     }
 
     // Swaps a voter only for a learner whose zone has at least two fewer voters, so that the swap is never reversed.
-    private static MembershipDecision? Spread(IReadOnlyList<MemberView> members)
+    private static MembershipDecision? SpreadAcrossZones(IReadOnlyList<MemberHealth> members)
     {
-        MemberView? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, Zone: not null })
+        MemberHealth? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, Zone: not null })
             .MaxBy(member => VotersIn(members, member.Zone));
-        MemberView? successor = ProvenSuccessors(members).FirstOrDefault(member => member.Zone is not null);
+        MemberHealth? successor = StableSuccessors(members).FirstOrDefault(member => member.Zone is not null);
         if (voter is null || successor is null)
             return null;
         (int crowded, int sparse) = (VotersIn(members, voter.Zone), VotersIn(members, successor.Zone));
@@ -174,11 +177,11 @@ internal static class MembershipPolicy
 
     // Prefers low ordinals as voters, because a StatefulSet removes its highest ordinals first and starts its lowest first. A swap never makes the
     // spread of voters over the zones less even.
-    private static MembershipDecision? PreferLowOrdinals(IReadOnlyList<MemberView> members)
+    private static MembershipDecision? PreferLowOrdinals(IReadOnlyList<MemberHealth> members)
     {
-        foreach (MemberView voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.Ordinal))
+        foreach (MemberHealth voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.Ordinal))
         {
-            MemberView? successor = ProvenSuccessors(members, without: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
+            MemberHealth? successor = StableSuccessors(members, excluded: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
                 && (learner.Zone == voter.Zone || VotersIn(members, learner.Zone) < VotersIn(members, voter.Zone)));
             if (successor is null)
                 continue;
@@ -191,22 +194,25 @@ internal static class MembershipPolicy
         return null;
     }
 
-    private static MemberView? NextLeader(IReadOnlyList<MemberView> members) => members
-        .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, FitTicks: not null }).MinBy(member => member.Ordinal ?? int.MaxValue);
+    private static MemberHealth? NextLeader(IReadOnlyList<MemberHealth> members) => members
+        .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, EligibleTicks: not null }).MinBy(
+            member => member.Ordinal ?? int.MaxValue);
 
     // The learners that can be promoted, best first: those that have not crashed, then by fewest voters in the zone, then proven, then lowest
     // ordinal, then fit for longest.
-    private static IEnumerable<MemberView> Successors(IReadOnlyList<MemberView> members, long steadyTicks, MemberView? without = null) => members
-        .Where(member => member.Kind == MemberKind.Learner && member.FitTicks >= steadyTicks)
+    private static IEnumerable<MemberHealth> Successors(
+        IReadOnlyList<MemberHealth> members, long steadyTicks, MemberHealth? excluded = null) => members
+        .Where(member => member.Kind == MemberKind.Learner && member.EligibleTicks >= steadyTicks)
         .OrderBy(member => member.HasCrashed)
-        .ThenBy(member => VotersIn(members, member.Zone) - (without is not null && without.Zone == member.Zone ? 1 : 0))
-        .ThenByDescending(member => member.IsProven).ThenBy(member => member.Ordinal ?? int.MaxValue).ThenByDescending(member => member.FitTicks);
+        .ThenBy(member => VotersIn(members, member.Zone) - (excluded is not null && excluded.Zone == member.Zone ? 1 : 0))
+        .ThenByDescending(member => member.IsStable).ThenBy(member => member.Ordinal ?? int.MaxValue)
+        .ThenByDescending(member => member.EligibleTicks);
 
-    private static IEnumerable<MemberView> ProvenSuccessors(IReadOnlyList<MemberView> members, MemberView? without = null) =>
-        Successors(members, steadyTicks: 0, without).Where(member => member.IsProven);
+    private static IEnumerable<MemberHealth> StableSuccessors(IReadOnlyList<MemberHealth> members, MemberHealth? excluded = null) =>
+        Successors(members, steadyTicks: 0, excluded).Where(member => member.IsStable);
 
-    private static int VotersIn(IReadOnlyList<MemberView> members, string? zone) => members.Count(member => member.Votes && member.Zone == zone);
+    private static int VotersIn(IReadOnlyList<MemberHealth> members, string? zone) => members.Count(member => member.HasVote && member.Zone == zone);
 
-    private static MembershipDecision Swap(MemberView voter, MemberView successor, string reason) =>
+    private static MembershipDecision Swap(MemberHealth voter, MemberHealth successor, string reason) =>
         new($"Member {voter.Id} hands its vote to member {successor.Id}, because {reason}.") { Promoted = [successor.Id], Demoted = [voter.Id] };
 }

@@ -3,7 +3,7 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>All initial members have agreed on the configuration that an empty log starts with (<see cref="Raft.RaftCore.Bootstrap"/>).</summary>
-internal sealed class BootstrapInput(Configuration founding) : NodeInput
+internal sealed class BootstrapInput(Configuration initialConfiguration) : NodeInput
 {
-    public Configuration Founding { get; } = founding;
+    public Configuration InitialConfiguration { get; } = initialConfiguration;
 }

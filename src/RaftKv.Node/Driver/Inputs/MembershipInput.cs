@@ -14,7 +14,7 @@ public abstract class MembershipInput(MembershipChange change) : RequestInput
     internal bool WasAppended { get; set; }
 
     /// <summary>The tick at which the leader began to check which voters respond, and the commit index at that time. Null until then.</summary>
-    internal (long Tick, Raft.LogIndex Commit)? Judged { get; set; }
+    internal (long Tick, Raft.LogIndex Commit)? QuorumCheckStart { get; set; }
 
     /// <summary>Called once, on the driver's thread, when the change is committed. Must not call back into the driver.</summary>
     protected internal abstract void Succeed();

@@ -15,27 +15,27 @@ public abstract class ProposalInput : RequestInput
     /// </param>
     protected ProposalInput(ReadOnlySpan<byte> payload, EnvelopePool? pool = null) => Copy(payload, pool);
 
-    /// <summary>Creates an instance without a command, for <see cref="Renew"/>.</summary>
+    /// <summary>Creates an instance without a command, for <see cref="Reset"/>.</summary>
     private protected ProposalInput()
     {
     }
 
     /// <summary>Reuses this object for another proposal. Nothing may still refer to the previous one.</summary>
-    private protected void Renew(ReadOnlySpan<byte> payload, EnvelopePool? pool)
+    private protected void Reset(ReadOnlySpan<byte> payload, EnvelopePool? pool)
     {
-        Renew();
-        (RequestId, SentIn, WasRepeated) = (0, Term.Zero, false);
+        Reset();
+        (RequestId, SentTerm, WasRepeated) = (0, Term.Zero, false);
         Copy(payload, pool);
     }
 
     /// <summary>Drops the reference to the command.</summary>
-    private protected void Forget() => (Envelope, Lent) = (default, null);
+    private protected void ClearEnvelope() => (Envelope, RentedBuffer) = (default, null);
 
     private void Copy(ReadOnlySpan<byte> payload, EnvelopePool? pool)
     {
         int length = CommandEnvelope.HeaderBytes + payload.Length;
         byte[]? memory = pool?.Rent(length);
-        Lent = memory is null ? null : (pool!, memory);
+        RentedBuffer = memory is null ? null : (pool!, memory);
         Envelope = CommandEnvelope.Copy(payload, memory ?? GC.AllocateUninitializedArray<byte>(length));
     }
 
@@ -46,10 +46,10 @@ public abstract class ProposalInput : RequestInput
     internal Memory<byte> Envelope { get; private set; }
 
     /// <summary>The envelope's buffer and the pool that it returns to, or null if it is left to the garbage collector.</summary>
-    internal (EnvelopePool Pool, byte[] Memory)? Lent { get; private set; }
+    internal (EnvelopePool Pool, byte[] Memory)? RentedBuffer { get; private set; }
 
     /// <summary>Whether the caller needs no result, so that the proposal may complete as soon as this member knows that it is committed.</summary>
-    internal virtual bool EndsCommitted => false;
+    internal virtual bool CompletesOnCommit => false;
 
     internal long RequestId { get; set; }
 
@@ -57,7 +57,7 @@ public abstract class ProposalInput : RequestInput
     /// The latest term in which the proposal may have been appended, or zero if it is certainly in no log. Once an entry of a later term is applied
     /// here before the proposal, the proposal can never be committed.
     /// </summary>
-    internal Term SentIn { get; set; }
+    internal Term SentTerm { get; set; }
 
     /// <summary>Whether the proposal was forwarded twice in the same term, so that a rejection may apply only to the second copy.</summary>
     internal bool WasRepeated { get; set; }
@@ -66,12 +66,12 @@ public abstract class ProposalInput : RequestInput
     protected internal abstract void Succeed(CommandResult result);
 
     /// <summary>Passes ownership of the buffer to the log, which may or may not return it to the pool.</summary>
-    internal void LeaveToLog() => Lent = null;
+    internal void TransferBufferToLog() => RentedBuffer = null;
 
     /// <summary>Copies the command to a new buffer, because the log may still refer to the old one, which must never change.</summary>
     internal void CopyEnvelope()
     {
         Envelope = CommandEnvelope.Copy(Envelope.Span[CommandEnvelope.HeaderBytes..], new byte[Envelope.Length]);
-        Lent = null;
+        RentedBuffer = null;
     }
 }

@@ -14,14 +14,14 @@ public abstract class RequestInput : NodeInput
     internal long DeadlineTick { get; set; }
 
     /// <summary>Whether the request has completed.</summary>
-    internal bool IsOver { get; set; }
+    internal bool IsCompleted { get; set; }
 
-    internal RequestInput? Earlier { get; set; }
+    internal RequestInput? Previous { get; set; }
 
-    internal RequestInput? Later { get; set; }
+    internal RequestInput? Next { get; set; }
 
     /// <summary>Reuses this object for another request. Nothing may still refer to the previous one.</summary>
-    private protected void Renew() => (DeadlineTick, IsOver) = (0, false);
+    private protected void Reset() => (DeadlineTick, IsCompleted) = (0, false);
 
     /// <summary>Called once, on the driver's thread, when the request failed. Must not call back into the driver.</summary>
     protected internal abstract void Fail(RaftKvException reason);

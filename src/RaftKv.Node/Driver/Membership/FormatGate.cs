@@ -17,14 +17,14 @@ internal sealed class FormatGate
     private readonly NodeId _self;
     private readonly LogFormatRange _supported;
     private IReadOnlyDictionary<NodeId, LogFormatRange>? _peerFormats;
-    private (LogIndex Index, LogFormat Format)? _next;
+    private (LogIndex Index, LogFormat Format)? _pending;
 
     public FormatGate(RaftStatus start, RaftCore core)
     {
         (_self, _supported) = (start.Self, start.Formats);
         Active = core.ConfigurationAt(start.Commit).Format;
         if (start.Configuration.Format != Active)
-            _next = (start.ConfigurationIndex, start.Configuration.Format);
+            _pending = (start.ConfigurationIndex, start.Configuration.Format);
     }
 
     /// <summary>The format of the last configuration that is known to be committed. It never decreases.</summary>
@@ -34,14 +34,14 @@ internal sealed class FormatGate
     public LogFormat Newest => _supported.Max;
 
     /// <summary>Returns an error if this build does not support a configuration's format; otherwise null.</summary>
-    public RaftKvException? Refusal(Configuration configuration) => Refusal(configuration, _supported, _self);
+    public RaftKvException? CheckSupported(Configuration configuration) => CheckSupported(configuration, _supported, _self);
 
     /// <summary>Returns an error if the given range does not cover a configuration's format; otherwise null.</summary>
-    public static RaftKvException? Refusal(Configuration configuration, LogFormatRange spoken, NodeId self)
+    public static RaftKvException? CheckSupported(Configuration configuration, LogFormatRange supported, NodeId self)
     {
         // A node that waits to be added does not know the format yet.
         bool isKnown = !configuration.Voters.IsEmpty;
-        return isKnown && !spoken.Covers(configuration.Format) ? StopReasons.FormatNotSpoken(self, configuration.Format, spoken) : null;
+        return isKnown && !supported.Covers(configuration.Format) ? StopReasons.FormatNotSupported(self, configuration.Format, supported) : null;
     }
 
     /// <summary>Called when a new configuration takes effect.</summary>
@@ -51,27 +51,27 @@ internal sealed class FormatGate
         // change back to the configuration before it.
         LogFormat format = changed.Configuration.Format;
         if (format == Active)
-            _next = null;
-        else if (_next?.Format != format)
-            _next = (changed.Index, format);
+            _pending = null;
+        else if (_pending?.Format != format)
+            _pending = (changed.Index, format);
     }
 
     /// <summary>Passes the peers' supported formats to the core when they change.</summary>
     public void Tick(RaftCore core, ITransport transport)
     {
-        IReadOnlyDictionary<NodeId, LogFormatRange> spoken = transport.PeerFormats;
-        if (ReferenceEquals(spoken, _peerFormats))
+        IReadOnlyDictionary<NodeId, LogFormatRange> supported = transport.PeerFormats;
+        if (ReferenceEquals(supported, _peerFormats))
             return;
-        _peerFormats = spoken;
-        core.PeersSpeak(spoken);
+        _peerFormats = supported;
+        core.PeersSpeak(supported);
     }
 
     /// <summary>Activates a pending format once its entry is committed.</summary>
-    public void Follow(LogIndex commit, INodeObserver observer)
+    public void ActivateIfCommitted(LogIndex commit, INodeObserver observer)
     {
-        if (_next is not { } next || commit < next.Index)
+        if (_pending is not { } next || commit < next.Index)
             return;
-        (Active, _next) = (next.Format, null);
+        (Active, _pending) = (next.Format, null);
         observer.FormatActivated(next.Format, next.Index);
     }
 }

@@ -19,29 +19,29 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     private const int NotifiedNodesMax = 64;
 
     // Ticks between membership queries while no leader is known.
-    private const int AskTicks = 10;
+    private const int QueryTicks = 10;
 
     private readonly NodeDriverOptions _options = context.Options;
-    private readonly CommittedMembers _committed = new(context.Options, start, context.Core);
+    private readonly ConfigurationCommitNotifier _committed = new(context.Options, start, context.Core);
     private readonly QuorumGuard _guard = new(context);
-    private readonly RequestQueue _all = new(context.Options.RequestTicks);
+    private readonly RequestQueue _requests = new(context.Options.RequestTicks);
     private readonly List<MembershipInput> _waiting = [];
     private readonly SortedSet<NodeId> _toNotify = [];
     private LogIndex _index = start.ConfigurationIndex;
 
     // The last entry known to be committed at which this member belonged to the group; null when there is none.
     private LogIndex? _admittedAt = context.Options.AdmittedAt;
-    private (LogIndex Commit, LogIndex Index, Role Role) _seen;
+    private (LogIndex Commit, LogIndex Index, Role Role) _lastState;
     private bool _hasReportedNotAdmitted;
 
     /// <summary>The group's log format.</summary>
     public FormatGate Formats { get; } = new(start, context.Core);
 
     /// <summary>Decides whether this member may bootstrap the group.</summary>
-    public BootstrapGate Founding { get; } = new(context, start);
+    public BootstrapGate BootstrapGate { get; } = new(context, start);
 
     /// <summary>The voters that have lost their data.</summary>
-    public EmptiedVoters Emptied { get; } = new();
+    public WipedVoters WipedVoters { get; } = new();
 
     /// <summary>The configuration in effect, committed or not.</summary>
     public Configuration Configuration { get; private set; } = start.Configuration;
@@ -50,10 +50,10 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     public LogIndex Index => _index;
 
     /// <summary>The number of pending change requests.</summary>
-    public int Count => _all.Count;
+    public int Count => _requests.Count;
 
     /// <summary>Whether the local configuration records this member with the given incarnation.</summary>
-    public bool IsOnRecord(long incarnation) => incarnation != 0 && Configuration.IncarnationOf(_options.Self) == incarnation;
+    public bool IsIncarnationRecorded(long incarnation) => incarnation != 0 && Configuration.IncarnationOf(_options.Self) == incarnation;
 
     /// <summary>Whether the current configuration is known to be committed.</summary>
     public bool IsCommitted(LogIndex commit) => commit >= _index;
@@ -67,38 +67,38 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     }
 
     /// <summary>Reports a newly committed format or configuration.</summary>
-    public void Follow()
+    public void ReportCommitted()
     {
-        Formats.Follow(context.Core.Commit, context.Observer);
-        _committed.Follow();
+        Formats.ActivateIfCommitted(context.Core.Commit, context.Observer);
+        _committed.NotifyIfCommitted();
     }
 
     public void Add(MembershipInput request, long nowTick, RaftCore core)
     {
-        if (core.Role != Role.Leader && !IsReached(request, core))
+        if (core.Role != Role.Leader && !IsInEffect(request, core))
         {
             request.Fail(Failure(RaftKvError.NotLeader, $"Member {_options.Self} is not the leader.", WriteOutcome.NotApplied, core.Leader));
             return;
         }
-        _all.Add(request, nowTick);
+        _requests.Add(request, nowTick);
         _waiting.Add(request);
-        _seen = default;
+        _lastState = default;
     }
 
     /// <summary>
     /// Advances pending requests if the commit index, configuration or role has changed. Returns whether one of those three changed.
     /// </summary>
-    public bool Work(RaftCore core)
+    public bool AdvanceRequests(RaftCore core)
     {
-        (LogIndex, LogIndex, Role) now = (core.Commit, _index, core.Role);
-        if (now == _seen)
+        (LogIndex, LogIndex, Role) state = (core.Commit, _index, core.Role);
+        if (state == _lastState)
             return false;
-        _seen = now;
+        _lastState = state;
         if (core.Commit > LogIndex.Zero && core.ConfigurationAt(core.Commit).IsMember(_options.Self))
             _admittedAt = core.Commit;
         foreach (MembershipInput request in _waiting)
             Advance(request, core);
-        _waiting.RemoveAll(static request => request.IsOver);
+        _waiting.RemoveAll(static request => request.IsCompleted);
         return true;
     }
 
@@ -114,19 +114,19 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     /// Handles another node's membership notice. Returns true if it proves that this member was removed, and completes the requests that this
     /// satisfies.
     /// </summary>
-    public bool Heard(NodeId from, MemberNotice notice)
+    public bool OnNotice(NodeId from, MemberNotice notice)
     {
-        Founding.Heard(from, notice);
-        Emptied.Heard(from, notice, Configuration);
+        BootstrapGate.OnNotice(from, notice);
+        WipedVoters.OnNotice(from, notice, Configuration);
         if (notice.Index < _index || (notice.Index == _index && !notice.IsCommitted))
-            Tell(from);
+            QueueNotice(from);
         bool isRemoved = notice.Excludes(_options.Self) && IsRemovedBy(notice.Index, notice.Configuration)
             && (notice.Index > _index || !Configuration.IsMember(_options.Self));
         if (!isRemoved)
             return false;
         foreach (MembershipInput request in _waiting)
         {
-            if (request.Change.IsReached(notice.Configuration, start.Formats.Max))
+            if (request.Change.IsInEffect(notice.Configuration, start.Formats.Max))
                 Succeed(request);
         }
         return true;
@@ -136,43 +136,43 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     /// Returns true, once, if this member is configured to bootstrap a group, but the group already exists and has never included it. The member then
     /// waits to be added.
     /// </summary>
-    public bool FindsNotAdmitted(MemberNotice notice)
+    public bool ShouldReportNotAdmitted(MemberNotice notice)
     {
-        bool isNews = _options.Voters == 0
+        bool shouldReport = _options.Voters == 0
             && !_hasReportedNotAdmitted && _admittedAt is null && Configuration.IsMember(_options.Self) && notice.Excludes(_options.Self);
-        _hasReportedNotAdmitted |= isNews;
-        return isNews;
+        _hasReportedNotAdmitted |= shouldReport;
+        return shouldReport;
     }
 
     /// <summary>Called for each message. A sender that is not a member is sent the configuration at the next tick.</summary>
-    public void HeardFrom(NodeId node)
+    public void OnMessageFrom(NodeId node)
     {
         if (!Configuration.IsMember(node))
-            Tell(node);
+            QueueNotice(node);
     }
 
     public void Tick(long nowTick, RaftCore core, Transport.ITransport transport)
     {
-        while (_all.Expired(nowTick) is MembershipInput request)
+        while (_requests.PeekExpired(nowTick) is MembershipInput request)
         {
             WriteOutcome outcome = request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
             Fail(request, RaftKvError.Timeout, "The membership was not changed before the deadline.", outcome, core.Leader);
         }
-        _waiting.RemoveAll(static request => request.IsOver);
+        _waiting.RemoveAll(static request => request.IsCompleted);
         // Check pending requests on every tick, because the end of a leadership transfer and the voters' responses do not change _seen.
         if (_waiting.Count > 0)
-            _seen = default;
-        Speak(nowTick, core.Leader, IsCommitted(core.Commit), transport);
+            _lastState = default;
+        SendNotices(nowTick, core.Leader, IsCommitted(core.Commit), transport);
     }
 
     /// <summary>Queries the members if there is no leader, and sends the configuration to nodes whose view is outdated.</summary>
-    public void Speak(long nowTick, NodeId leader, bool isCommitted, Transport.ITransport transport)
+    public void SendNotices(long nowTick, NodeId leader, bool isCommitted, Transport.ITransport transport)
     {
-        bool asks = leader == NodeId.None && nowTick % AskTicks == 0;
-        if (!asks && (_toNotify.Count == 0 || !isCommitted))
+        bool shouldQuery = leader == NodeId.None && nowTick % QueryTicks == 0;
+        if (!shouldQuery && (_toNotify.Count == 0 || !isCommitted))
             return;
         MemberNotice notice = new(_options.Group, _index, isCommitted, Configuration);
-        foreach (NodeId member in asks ? Configuration.Members() : [])
+        foreach (NodeId member in shouldQuery ? Configuration.Members() : [])
         {
             if (member != _options.Self)
                 _toNotify.Add(member);
@@ -185,7 +185,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     /// <summary>Fails all pending requests, because the node is stopping.</summary>
     public void Stop(RaftKvException reason)
     {
-        while (_all.First is MembershipInput request)
+        while (_requests.First is MembershipInput request)
         {
             WriteOutcome outcome = request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
             Fail(request, reason.Error, reason.Message, outcome, NodeId.None, reason.InnerException);
@@ -193,12 +193,12 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         _waiting.Clear();
     }
 
-    private bool IsReached(MembershipInput request, RaftCore core) =>
-        IsCommitted(core.Commit) && request.Change.IsReached(Configuration, start.Formats.Max);
+    private bool IsInEffect(MembershipInput request, RaftCore core) =>
+        IsCommitted(core.Commit) && request.Change.IsInEffect(Configuration, start.Formats.Max);
 
     private void Advance(MembershipInput request, RaftCore core)
     {
-        if (request.Change.IsReached(Configuration, start.Formats.Max))
+        if (request.Change.IsInEffect(Configuration, start.Formats.Max))
         {
             if (IsCommitted(core.Commit))
                 Succeed(request);
@@ -209,7 +209,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
             Fail(request, RaftKvError.NotLeader, $"Member {_options.Self} is no longer the leader.", WriteOutcome.NotApplied, core.Leader);
     }
 
-    private void Tell(NodeId node)
+    private void QueueNotice(NodeId node)
     {
         if (_toNotify.Count < NotifiedNodesMax)
             _toNotify.Add(node);
@@ -217,16 +217,16 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
 
     private void Succeed(MembershipInput request)
     {
-        _all.End(request);
+        _requests.Complete(request);
         request.Succeed();
     }
 
     private void Propose(MembershipInput request, RaftCore core)
     {
-        string? contradiction = request.Change.IsActivation ? DescribeUnsupportedFormat(core.Status) : request.Change.Contradiction(Configuration);
-        if (contradiction is not null)
+        string? conflict = request.Change.IsActivation ? DescribeUnsupportedFormat(core.Status) : request.Change.FindConflict(Configuration);
+        if (conflict is not null)
         {
-            Refuse(request, contradiction, core);
+            Refuse(request, conflict, core);
             return;
         }
         if (!request.Change.IsActivation && !IsAllowed(request, core))
@@ -235,7 +235,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
             request.Change.IsActivation ? core.RaiseFormat() : core.ChangeMembership(request.Change.Steps(), request.Change.Mode);
         request.WasAppended |= result.Status == ChangeStatus.Appended;
         if (result.Status == ChangeStatus.Refused)
-            Refuse(request, Words(result.Error), core);
+            Refuse(request, Describe(result.Error), core);
     }
 
     // A change waits until the previous one has finished, and is then checked against the resulting voters.
@@ -243,7 +243,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     {
         if (!IsCommitted(core.Commit) || Configuration.IsJoint || !ReferenceEquals(Configuration, core.Status.Configuration))
         {
-            request.Judged = null;
+            request.QuorumCheckStart = null;
             return false;
         }
         if (_guard.Allows(request, Configuration, out RaftKvException? refusal))
@@ -270,7 +270,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     private void Refuse(MembershipInput request, string reason, RaftCore core) =>
         Fail(request, RaftKvError.MembershipRefused, reason, WriteOutcome.NotApplied, core.Leader);
 
-    private static string Words(ChangeError error) => error switch
+    private static string Describe(ChangeError error) => error switch
     {
         ChangeError.NoVoterLeft => "The change would leave no voter that stores data.",
         ChangeError.InvalidMember => "A member ID must be 1 or more.",
@@ -285,7 +285,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     private void Fail(
         MembershipInput request, RaftKvError error, string message, WriteOutcome outcome, NodeId leader, Exception? inner = null)
     {
-        _all.End(request);
+        _requests.Complete(request);
         request.Fail(Failure(error, message, outcome, leader, inner));
     }
 

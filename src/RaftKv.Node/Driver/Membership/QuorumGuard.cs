@@ -22,7 +22,7 @@ internal sealed class QuorumGuard(DriverContext context)
     /// <param name="refusal">Why the change is rejected, or null while responses are awaited.</param>
     public bool Allows(MembershipInput request, Configuration members, out RaftKvException? refusal)
     {
-        refusal = request.Change.NeedsCaughtUp ? Behind(request.Change.Node) : null;
+        refusal = request.Change.NeedsCaughtUp ? CheckCaughtUp(request.Change.Node) : null;
         if (refusal is not null)
             return false;
         if (request.Change.IsForced
@@ -32,8 +32,8 @@ internal sealed class QuorumGuard(DriverContext context)
             return true;
         }
         context.Core.Wake();
-        (long askedTick, LogIndex commit) = request.Judged ??= (context.State.Tick, context.Core.Commit);
-        long waited = context.State.Tick - askedTick;
+        (long startTick, LogIndex commit) = request.QuorumCheckStart ??= (context.State.Tick, context.Core.Commit);
+        long waited = context.State.Tick - startTick;
         PeerStatus[] voters = [.. context.Core.Status.Peers.Where(peer => members.IsVoter(peer.Peer))];
         NodeId[] missing =
             [.. voters.Where(peer => !peer.HasAnswered || peer.SilentTicks >= waited || peer.Match < commit).Select(peer => peer.Peer)];
@@ -55,13 +55,13 @@ internal sealed class QuorumGuard(DriverContext context)
         || 2 * next.Voters.ToArray().Count(voter => members.IsVoter(voter) && !missing.Contains(voter)) > next.Voters.Length;
 
     // As in etcd, a learner counts as caught up when it has 90% of the log.
-    private RaftKvException? Behind(NodeId learner)
+    private RaftKvException? CheckCaughtUp(NodeId learner)
     {
         RaftStatus status = context.Core.Status;
-        long held = status.Peers.FirstOrDefault(peer => peer.Peer == learner).Match.Value;
-        return held >= 9 * (status.Last.Index.Value - held)
+        long matchIndex = status.Peers.FirstOrDefault(peer => peer.Peer == learner).Match.Value;
+        return matchIndex >= 9 * (status.Last.Index.Value - matchIndex)
             ? null
-            : Refusal(RaftKvError.LearnerNotReady, $"Member {learner} has not caught up: it has {held} of {status.Last.Index} entries.");
+            : Refusal(RaftKvError.LearnerNotReady, $"Member {learner} has not caught up: it has {matchIndex} of {status.Last.Index} entries.");
     }
 
     private RaftKvException Refusal(RaftKvError error, string message) =>

@@ -12,20 +12,20 @@ internal sealed class StartupElection(DriverContext context, Term startTerm)
     // The members' ticks are not aligned, so a single tick would not separate two campaigns.
     private const int TicksPerVoter = 2;
 
-    private bool _isOver = !context.Options.CampaignsAtStartup;
+    private bool _isDone = !context.Options.CampaignsAtStartup;
     private int _connectedTicks;
 
     public void Tick()
     {
-        if (_isOver)
+        if (_isDone)
             return;
         RaftStatus status = context.Core.Status;
         // A bootstrap raises the term to that of its entry. Any other new term means that an election has begun.
         bool hasElection = context.Core.Term > startTerm && context.Core.Term > status.Last.Term;
-        _isOver = hasElection || status.Leader != NodeId.None || _connectedTicks >= context.Options.ElectionTicks;
+        _isDone = hasElection || status.Leader != NodeId.None || _connectedTicks >= context.Options.ElectionTicks;
         NodeId[] voters = [.. status.Configuration.Members().Where(status.Configuration.IsVoter).Order()];
         int rank = Array.IndexOf(voters, status.Self);
-        if (_isOver || rank < 0 || !voters.All(voter => voter == status.Self || context.Transport.PeerFormats.ContainsKey(voter)))
+        if (_isDone || rank < 0 || !voters.All(voter => voter == status.Self || context.Transport.PeerFormats.ContainsKey(voter)))
             return;
         if (_connectedTicks++ % (TicksPerVoter * voters.Length) == TicksPerVoter * rank)
             context.Core.Campaign();

@@ -19,61 +19,62 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
     : RepairTask(context.Options.ElectionTicks, leader: default)
 {
     // Ticks between retries of a repair request, and between repeated notices.
-    private const int AskTicks = 5;
+    private const int RetryTicks = 5;
 
     // In election timeouts: how long a member retries without progress, and how long a leader must have led. A leader that has lost its quorum steps
     // down within two.
-    private const int Patience = 10;
+    private const int NoProgressTimeouts = 10;
     private const int StableLeaderTimeouts = 3;
 
     private readonly NodeDriverOptions _options = context.Options;
     private readonly NodeId[] _peers = [.. configuration.Members().Where(member => member != context.Options.Self)];
     private readonly SortedSet<NodeId> _refused = [];
-    private readonly SortedList<NodeId, (long Since, long HeardAt)> _waitingPeers = [];
+    private readonly SortedList<NodeId, (long Since, long ReceivedAt)> _waitingPeers = [];
     private GroupDamage _damage = context.Options.Damage;
-    private long _askedAt = -AskTicks;
+    private long _requestedAt = -RetryTicks;
     private long _progressAt;
-    private int _asked;
+    private int _peerIndex;
     private bool _isWriting;
     private bool _hasTriedRelease;
 
-    public override RaftKvException Meanwhile => StopReasons.Repairing();
+    public override RaftKvException RequestError => StopReasons.Repairing();
 
-    protected override void Work()
+    protected override void Advance()
     {
-        if (_isWriting || IsOver)
+        if (_isWriting || IsFinished)
             return;
         if (_options.IsRemoved)
         {
             Refusal = StopReasons.Removed(_options.Self);
         }
-        else if (IsIrreparable && !EntryRepair.CanSpare(configuration, [_options.Self]))
+        else if (IsIrreparable && !EntryRepair.HasQuorumWithout(configuration, [_options.Self]))
         {
             Refusal = StopReasons.Irreparable(_damage.Places);
         }
-        else if (IsIrreparable && IsLedByOthers)
+        else if (IsIrreparable && HasStableLeader)
         {
             _isWriting = true;
             context.Log.BeginAnew(_options.MachineDurable);
         }
-        else if (Now - _askedAt >= AskTicks)
+        else if (Now - _requestedAt >= RetryTicks)
         {
-            Ask(next: true);
+            RequestEntries(useNextPeer: true);
         }
     }
 
-    public override void Heard(NodeId from, RepairNotice notice)
+    public override void OnNotice(NodeId from, RepairNotice notice)
     {
         switch (notice)
         {
-            case RepairAsk ask:
-                context.Log.Serve(from, ask);
+            case RepairAsk request:
+                context.Log.Serve(from, request);
                 break;
-            case RepairAnswer answer when !_isWriting && !IsOver && _damage.Holes.Count > 0 && answer.Hole == _damage.Holes[0]:
-                Take(from, answer);
+            case RepairAnswer response when !_isWriting && !IsFinished && _damage.Holes.Count > 0 && response.Hole == _damage.Holes[0]:
+                HandleResponse(from, response);
                 break;
             case RepairWait:
-                bool stillWaits = _waitingPeers.TryGetValue(from, out (long Since, long HeardAt) known) && Now - known.HeardAt <= 2 * AskTicks;
+                bool stillWaits = _waitingPeers.TryGetValue(from, out (long Since, long ReceivedAt) known)
+                    && Now - known.ReceivedAt <= 2 * RetryTicks;
                 _waitingPeers[from] = (stillWaits ? known.Since : Now, Now);
                 break;
             default:
@@ -85,7 +86,7 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
     /// Detects this member's removal. The notice is ignored while a leader is in contact, because its sender may not know of this member's admission
     /// yet. A notice with index zero proves nothing, because it lists only the initial members.
     /// </summary>
-    public override void Heard(NodeId from, MemberNotice notice)
+    public override void OnNotice(NodeId from, MemberNotice notice)
     {
         bool isRemoved = notice.Excludes(_options.Self) && notice.Index > LogIndex.Zero && notice.Index >= _damage.ConfigurationsThrough;
         if (isRemoved && Leader.Node == NodeId.None && _options.Voters == 0)
@@ -96,35 +97,35 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
     {
         if (input is not RepairDoneInput done)
             return false;
-        Written(done.Damage);
+        OnWritten(done.Damage);
         return true;
     }
 
-    private void Written(GroupDamage left)
+    private void OnWritten(GroupDamage remaining)
     {
         _isWriting = false;
-        if (!left.Holes.SequenceEqual(_damage.Holes))
+        if (!remaining.Holes.SequenceEqual(_damage.Holes))
         {
             _progressAt = Now;
             _refused.Clear();
         }
-        _damage = left;
-        IsOver = left.IsNone;
-        if (IsOver)
+        _damage = remaining;
+        IsFinished = remaining.IsNone;
+        if (IsFinished)
             context.Observer.LogMended();
         else
-            Ask(next: false);
+            RequestEntries(useNextPeer: false);
     }
 
-    private bool IsIrreparable => _damage.IsDoubtful || _refused.Count == _peers.Length || (IsLedByOthers && HasWaitedLong);
+    private bool IsIrreparable => _damage.IsDoubtful || _refused.Count == _peers.Length || (HasStableLeader && HasTimedOut);
 
-    private bool HasWaitedLong => Now - _progressAt >= Patience * _options.ElectionTicks;
+    private bool HasTimedOut => Now - _progressAt >= NoProgressTimeouts * _options.ElectionTicks;
 
-    private bool IsLedByOthers => Leader.HeardAt - Leader.Since >= StableLeaderTimeouts * _options.ElectionTicks;
+    private bool HasStableLeader => Leader.ReceivedAt - Leader.Since >= StableLeaderTimeouts * _options.ElectionTicks;
 
-    private void Ask(bool next)
+    private void RequestEntries(bool useNextPeer)
     {
-        _askedAt = Now;
+        _requestedAt = Now;
         if (_damage.IsDoubtful)
         {
             SendWaitNotices();
@@ -132,9 +133,9 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
         }
         if (_peers.Length == 0)
             return;
-        if (next)
-            _asked = (_asked + 1) % _peers.Length;
-        context.Transport.SendRepair(_peers[_asked], new RepairAsk(_options.Group, _damage.Holes[0]));
+        if (useNextPeer)
+            _peerIndex = (_peerIndex + 1) % _peers.Length;
+        context.Transport.SendRepair(_peers[_peerIndex], new RepairAsk(_options.Group, _damage.Holes[0]));
     }
 
     private void SendWaitNotices()
@@ -142,23 +143,23 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
         foreach (NodeId peer in _peers)
             context.Transport.SendRepair(peer, new RepairWait(_options.Group));
         List<NodeId> lost = [_options.Self];
-        foreach ((NodeId node, (long since, long heardAt)) in _waitingPeers)
+        foreach ((NodeId node, (long since, long lastContact)) in _waitingPeers)
         {
             // Count a peer's log as lost only if the peer keeps reporting the loss. A single notice may be a delayed one from before its repair.
-            if (Now - heardAt <= 2 * AskTicks && heardAt - since >= StableLeaderTimeouts * _options.ElectionTicks)
+            if (Now - lastContact <= 2 * RetryTicks && lastContact - since >= StableLeaderTimeouts * _options.ElectionTicks)
                 lost.Add(node);
         }
-        if (!EntryRepair.CanSpare(configuration, lost))
+        if (!EntryRepair.HasQuorumWithout(configuration, lost))
             Refusal = StopReasons.Irreparable(_damage.Places);
     }
 
-    private void Take(NodeId from, RepairAnswer answer)
+    private void HandleResponse(NodeId from, RepairAnswer response)
     {
-        ReadOnlySpan<Entry> entries = answer.Entries.Span;
-        if (!entries.IsEmpty && IsSound(answer.Hole, entries))
+        ReadOnlySpan<Entry> entries = response.Entries.Span;
+        if (!entries.IsEmpty && AreEntriesValid(response.Hole, entries))
         {
             _isWriting = true;
-            context.Log.Mend(configuration.IsWitness(_options.Self) ? WithoutPayloads(entries) : answer.Entries);
+            context.Log.Mend(configuration.IsWitness(_options.Self) ? WithoutPayloads(entries) : response.Entries);
             return;
         }
         _refused.Add(from);
@@ -167,36 +168,36 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
             (_hasTriedRelease, _isWriting) = (true, true);
             context.Log.ReleaseDamage(_options.MachineDurable);
         }
-        else if (_peers[_asked] == from && _refused.Count < _peers.Length)
+        else if (_peers[_peerIndex] == from && _refused.Count < _peers.Length)
         {
-            Ask(next: true);
+            RequestEntries(useNextPeer: true);
         }
     }
 
-    private static bool IsSound(LogHole hole, ReadOnlySpan<Entry> entries)
+    private static bool AreEntriesValid(LogHole hole, ReadOnlySpan<Entry> entries)
     {
-        LogPosition before = new(Term.Zero, hole.First.Previous);
+        LogPosition previous = new(Term.Zero, hole.First.Previous);
         foreach (Entry entry in entries)
         {
             bool isLast = entry.Index == hole.Anchor.Index;
-            if (entry.Index != before.Index.Next || entry.Index > hole.Last || entry.Term < before.Term
+            if (entry.Index != previous.Index.Next || entry.Index > hole.Last || entry.Term < previous.Term
                 || entry.Term > hole.Anchor.Term || (isLast && entry.Term != hole.Anchor.Term))
             {
                 return false;
             }
-            before = entry.Position;
+            previous = entry.Position;
         }
         return true;
     }
 
     private static Entry[] WithoutPayloads(ReadOnlySpan<Entry> entries)
     {
-        Entry[] bare = entries.ToArray();
-        for (int i = 0; i < bare.Length; i++)
+        Entry[] stripped = entries.ToArray();
+        for (int i = 0; i < stripped.Length; i++)
         {
-            if (bare[i].Kind == EntryKind.Command)
-                bare[i] = new Entry(bare[i].Position, EntryKind.Command, default);
+            if (stripped[i].Kind == EntryKind.Command)
+                stripped[i] = new Entry(stripped[i].Position, EntryKind.Command, default);
         }
-        return bare;
+        return stripped;
     }
 }

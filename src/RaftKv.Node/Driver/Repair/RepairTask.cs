@@ -9,35 +9,35 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal abstract class RepairTask(int electionTicks, NodeId leader)
 {
-    private readonly SortedDictionary<NodeId, long> _heardAt = [];
+    private readonly SortedDictionary<NodeId, long> _lastContact = [];
 
     /// <summary>Whether the task has finished.</summary>
-    public bool IsOver { get; protected set; }
+    public bool IsFinished { get; protected set; }
 
     /// <summary>Why the task is impossible or unnecessary, or null.</summary>
     public RaftKvException? Refusal { get; protected set; }
 
     /// <summary>The error that requests get while the task runs.</summary>
-    public abstract RaftKvException Meanwhile { get; }
+    public abstract RaftKvException RequestError { get; }
 
     /// <summary>Ticks since the task began.</summary>
     protected long Now { get; private set; }
 
     /// <summary>The leader seen within the last election timeout, if any, with the ticks of its first and latest message.</summary>
-    protected (NodeId Node, Term Term, long Since, long HeardAt) Leader { get; private set; } = (leader, default, 0, 0);
+    protected (NodeId Node, Term Term, long Since, long ReceivedAt) Leader { get; private set; } = (leader, default, 0, 0);
 
     public void Tick()
     {
         Now++;
-        if (Now - Leader.HeardAt > electionTicks)
+        if (Now - Leader.ReceivedAt > electionTicks)
             Leader = default;
-        Work();
+        Advance();
     }
 
     /// <summary>Notes the sender of a Raft message, and whether it is a leader.</summary>
     public void Receive(Message message)
     {
-        _heardAt[message.From] = Now;
+        _lastContact[message.From] = Now;
         if (message is not (AppendRequest or Heartbeat or SnapshotOffer) || message.Term < Leader.Term)
             return;
         bool isNew = message.From != Leader.Node || message.Term != Leader.Term;
@@ -45,10 +45,10 @@ internal abstract class RepairTask(int electionTicks, NodeId leader)
     }
 
     /// <summary>Handles another member's log repair message.</summary>
-    public abstract void Heard(NodeId from, RepairNotice notice);
+    public abstract void OnNotice(NodeId from, RepairNotice notice);
 
     /// <summary>Handles another node's membership notice. It may show that this member was removed, in which case no member will help it.</summary>
-    public abstract void Heard(NodeId from, MemberNotice notice);
+    public abstract void OnNotice(NodeId from, MemberNotice notice);
 
     /// <summary>Handles a response from the log, the state machine or the transport.</summary>
     /// <returns>Whether the input belonged to this task.</returns>
@@ -60,8 +60,8 @@ internal abstract class RepairTask(int electionTicks, NodeId leader)
     }
 
     /// <summary>Whether a member has sent a message recently, and so is likely to respond. A candidate keeps sending vote requests.</summary>
-    protected bool IsHeard(NodeId node) => _heardAt.TryGetValue(node, out long at) && Now - at <= 2 * electionTicks;
+    protected bool HasRecentContact(NodeId node) => _lastContact.TryGetValue(node, out long at) && Now - at <= 2 * electionTicks;
 
     /// <summary>Advances the task as far as is possible now.</summary>
-    protected abstract void Work();
+    protected abstract void Advance();
 }

@@ -9,8 +9,8 @@ namespace RaftKv.Node.Driver;
 /// <remarks>
 /// The log, term and vote are intact, so no acknowledgement is in doubt. The member stays out of Raft because it could be elected, and a leader
 /// responds from its own state. The rebuild first durably marks the state as untrusted. It then fetches and installs a snapshot, as a lagging member
-/// does (<see cref="Installation"/>), and the log continues after it. The mark stays until the new state and the log are in place, so a crash at any
-/// point restarts the rebuild.
+/// does (<see cref="SnapshotInstaller"/>), and the log continues after it. The mark stays until the new state and the log are in place, so a crash at
+/// any point restarts the rebuild.
 /// </remarks>
 internal sealed class StateRebuild : RepairTask
 {
@@ -27,9 +27,9 @@ internal sealed class StateRebuild : RepairTask
     private NodeId[] _sources;
     private long _fetch;
     private int _attempts;
-    private int _turn;
-    private int _pause = PauseTicksMin;
-    private LogPosition _atLeast;
+    private int _sourceIndex;
+    private int _backoffTicks = PauseTicksMin;
+    private LogPosition _minPosition;
     private LogPosition _position;
     private Configuration _configuration = Configuration.Empty;
     private bool _hasBegun;
@@ -51,7 +51,7 @@ internal sealed class StateRebuild : RepairTask
         (_membersIndex, _sources) = (membership.Index, SourcesIn(membership.Configuration));
     }
 
-    public override RaftKvException Meanwhile => StopReasons.Rebuilding();
+    public override RaftKvException RequestError => StopReasons.Rebuilding();
 
     /// <summary>Marks the state as untrusted, which starts the rebuild. Idempotent.</summary>
     public void Begin()
@@ -63,18 +63,18 @@ internal sealed class StateRebuild : RepairTask
     }
 
     // Only the state is untrusted, so the log can still serve other members' repairs.
-    public override void Heard(NodeId from, RepairNotice notice)
+    public override void OnNotice(NodeId from, RepairNotice notice)
     {
-        if (notice is RepairAsk ask && !_isReplacing)
-            _context.Log.Serve(from, ask);
+        if (notice is RepairAsk request && !_isReplacing)
+            _context.Log.Serve(from, request);
     }
 
-    public override void Heard(NodeId from, MemberNotice notice)
+    public override void OnNotice(NodeId from, MemberNotice notice)
     {
-        if (_membership.Heard(from, notice))
+        if (_membership.OnNotice(from, notice))
             Refusal = StopReasons.Removed(_options.Self);
         else if (notice.Index > _membersIndex || from == Leader.Node)
-            Learn(notice);
+            UpdateSources(notice);
     }
 
     public override bool Handle(NodeInput input)
@@ -82,7 +82,7 @@ internal sealed class StateRebuild : RepairTask
         switch (input)
         {
             case StateDistrustedInput distrusted:
-                _atLeast = distrusted.LogBase;
+                _minPosition = distrusted.LogBase;
                 _fetchAt = Now + _options.ElectionTicks;
                 FetchIfDue();
                 return true;
@@ -97,7 +97,7 @@ internal sealed class StateRebuild : RepairTask
                 _context.Log.EndInstall();
                 return true;
             case InstallEndedInput:
-                (IsOver, _isReplacing) = (true, false);
+                (IsFinished, _isReplacing) = (true, false);
                 _context.Observer.StateRebuilt(_position);
                 return true;
             default:
@@ -113,15 +113,15 @@ internal sealed class StateRebuild : RepairTask
     }
 
     // The first tick starts the rebuild if nothing else has.
-    protected override void Work()
+    protected override void Advance()
     {
         Begin();
         FetchIfDue();
-        _membership.Speak(Now, Leader.Node, _isCommitted, _context.Transport);
+        _membership.SendNotices(Now, Leader.Node, _isCommitted, _context.Transport);
     }
 
     // Takes new snapshot sources from a notice. The local log does not advance during a rebuild, and all members that it lists may be replaced.
-    private void Learn(MemberNotice notice)
+    private void UpdateSources(MemberNotice notice)
     {
         if (SourcesIn(notice.Configuration) is not { Length: > 0 } sources)
             return;
@@ -142,17 +142,17 @@ internal sealed class StateRebuild : RepairTask
                 Refusal = StopReasons.Removed(_options.Self);
                 break;
             // The snapshot must reach the log's base, so that the log can continue after it without a gap.
-            case StateFetchedInput fetched when fetched.Description.Position.Index >= _atLeast.Index:
+            case StateFetchedInput fetched when fetched.Description.Position.Index >= _minPosition.Index:
                 _isFetching = false;
                 _isReplacing = true;
                 (_position, _configuration) = (fetched.Description.Position, fetched.Description.Configuration);
                 _context.Log.BeginInstall(_position, _configuration);
                 break;
             case StateFetchedInput:
-                Failed("the state is older than the first entry of the log");
+                OnFetchFailed("the state is older than the first entry of the log");
                 break;
             case StateFailedInput failed:
-                Failed(failed.Reason);
+                OnFetchFailed(failed.Reason);
                 break;
             default:
                 break;
@@ -169,8 +169,8 @@ internal sealed class StateRebuild : RepairTask
                 return;
             _sources = [Leader.Node];
         }
-        bool needsNotWait = _attempts == 0 && (_sources.Length == 0 || Leader.Node != NodeId.None);
-        if (_fetchAt is { } at && (Now >= at || needsNotWait))
+        bool canFetchNow = _attempts == 0 && (_sources.Length == 0 || Leader.Node != NodeId.None);
+        if (_fetchAt is { } at && (Now >= at || canFetchNow))
             Fetch();
     }
 
@@ -179,15 +179,15 @@ internal sealed class StateRebuild : RepairTask
         _fetchAt = null;
         if (_sources.Length == 0)
         {
-            Refusal = StopReasons.NobodyToRebuildFrom(_options.Self);
+            Refusal = StopReasons.NoRebuildSource(_options.Self);
             return;
         }
-        NodeId source = Next();
+        NodeId source = NextSource();
         _attempts++;
         if (_context.Machine.Receive(++_fetch) is { } sink)
         {
             _isFetching = true;
-            _context.Transport.FetchSnapshot(_options.Group, new SnapshotOrder(source, _atLeast, WithoutState: false), sink);
+            _context.Transport.FetchSnapshot(_options.Group, new SnapshotOrder(source, _minPosition, WithoutState: false), sink);
         }
         else
         {
@@ -197,28 +197,28 @@ internal sealed class StateRebuild : RepairTask
 
     // Every other attempt uses the leader, which has the majority's state. The rest rotate through the members, because the leader may be unable to
     // help. An unreachable member can stall a fetch for long, so two of three attempts prefer recently seen members.
-    private NodeId Next()
+    private NodeId NextSource()
     {
         if (_attempts % 2 == 0 && Leader.Node != NodeId.None)
             return Leader.Node;
-        bool isOfAll = _attempts % 3 == 2 || !_sources.Any(IsHeard);
+        bool allowsAnySource = _attempts % 3 == 2 || !_sources.Any(HasRecentContact);
         NodeId next;
         do
-            next = _sources[_turn++ % _sources.Length];
-        while (!isOfAll && !IsHeard(next));
+            next = _sources[_sourceIndex++ % _sources.Length];
+        while (!allowsAnySource && !HasRecentContact(next));
         return next;
     }
 
-    private void Failed(string reason)
+    private void OnFetchFailed(string reason)
     {
         _isFetching = false;
-        _fetchAt = Now + _pause;
-        _pause = Math.Min(2 * _pause, PauseTicksMax);
+        _fetchAt = Now + _backoffTicks;
+        _backoffTicks = Math.Min(2 * _backoffTicks, PauseTicksMax);
         _context.Observer.InstallFailed(reason);
         // Send the leader this member's configuration. If that is outdated, the response lists other sources, in case the leader's state is damaged.
         if (Leader.Node == NodeId.None)
             return;
-        MemberNotice own = new(_options.Group, _membership.Index, IsCommitted: false, _membership.Configuration);
-        _context.Transport.SendMembers(Leader.Node, own);
+        MemberNotice notice = new(_options.Group, _membership.Index, IsCommitted: false, _membership.Configuration);
+        _context.Transport.SendMembers(Leader.Node, notice);
     }
 }

@@ -16,7 +16,7 @@ internal sealed class LoggedEnvelopes
     // Buffer sizes are rounded up, so they total more than the core counts.
     private const int SlackFactor = 2;
 
-    private readonly Queue<Held> _held = new();
+    private readonly Queue<LoggedBuffer> _buffers = new();
     private Term _term;
     private long _bytes;
 
@@ -28,9 +28,9 @@ internal sealed class LoggedEnvelopes
     public void Add(Term term, LogIndex index, EnvelopePool pool, byte[] memory)
     {
         if (term != _term)
-            Forget();
+            Clear();
         _term = term;
-        _held.Enqueue(new Held(index, pool, memory));
+        _buffers.Enqueue(new LoggedBuffer(index, pool, memory));
         _bytes += memory.Length;
     }
 
@@ -41,32 +41,32 @@ internal sealed class LoggedEnvelopes
     /// <param name="applied">The machine has applied everything up to here.</param>
     public void Collect(RaftCore core, long readysTaken, long readysDone, LogIndex applied)
     {
-        if (_held.Count == 0)
+        if (_buffers.Count == 0)
             return;
         if (core.Role != Role.Leader || core.Term != _term)
         {
-            Forget();
+            Clear();
             return;
         }
         if (readysDone < _readysTakenAtWindowStart)
             return;
         long bytesMax = SlackFactor * (core.HeldBytes + core.UnwrittenBytes);
-        while (_held.TryPeek(out Held held) && held.Index < _windowStart && (held.Index <= applied || _bytes > bytesMax))
+        while (_buffers.TryPeek(out LoggedBuffer buffer) && buffer.Index < _windowStart && (buffer.Index <= applied || _bytes > bytesMax))
         {
-            _held.Dequeue();
-            _bytes -= held.Memory.Length;
-            if (held.Index <= applied)
-                held.Pool.Return(held.Memory);
+            _buffers.Dequeue();
+            _bytes -= buffer.Memory.Length;
+            if (buffer.Index <= applied)
+                buffer.Pool.Return(buffer.Memory);
         }
         (_windowStart, _readysTakenAtWindowStart) = (core.FirstInMemory, readysTaken);
     }
 
-    private void Forget()
+    private void Clear()
     {
-        _held.Clear();
+        _buffers.Clear();
         _bytes = 0;
         (_windowStart, _readysTakenAtWindowStart) = (LogIndex.Zero, 0);
     }
 
-    private readonly record struct Held(LogIndex Index, EnvelopePool Pool, byte[] Memory);
+    private readonly record struct LoggedBuffer(LogIndex Index, EnvelopePool Pool, byte[] Memory);
 }

@@ -12,16 +12,16 @@ internal sealed class OpenRequests(DriverContext context)
 
     public PendingReads Reads { get; } = new(context.Options);
 
-    public CatchUp CatchUp => field ??= new CatchUp(context, Reads);
+    public CatchUpTracker CatchUp => field ??= new CatchUpTracker(context, Reads);
 
-    public HandOver HandOver { get; } = new(context.Options);
+    public LeaderHandOver HandOver { get; } = new(context.Options);
 
     public int Count => Proposals.Count + Reads.Count + HandOver.Count;
 
     /// <summary>
     /// Whether the current pump must submit requests to the core again, because a leader that they wait for became available during dispatch.
     /// </summary>
-    public bool MustAskAgain { get; set; }
+    public bool MustResubmit { get; set; }
 
     public void Add(RequestInput request)
     {
@@ -42,13 +42,13 @@ internal sealed class OpenRequests(DriverContext context)
     }
 
     /// <summary>Submits all waiting requests to the core.</summary>
-    public void Ask()
+    public void Submit()
     {
-        MustAskAgain = false;
+        MustResubmit = false;
         RefuseOnWitness();
         Proposals.Flush(_core);
         Reads.Flush(_core);
-        CatchUp.Work();
+        CatchUp.Advance();
     }
 
     /// <summary>Marks the requests that wait for a leader for a retry, because one may be known now.</summary>
@@ -56,7 +56,7 @@ internal sealed class OpenRequests(DriverContext context)
     {
         Proposals.TryAgain();
         Reads.TryAgain();
-        MustAskAgain = true;
+        MustResubmit = true;
     }
 
     /// <summary>Completes the requests that waited for the newly applied entries.</summary>
@@ -68,10 +68,10 @@ internal sealed class OpenRequests(DriverContext context)
     }
 
     /// <summary>Called after a snapshot has replaced the log. It may include this member's proposals, which then get no result.</summary>
-    public void Superseded()
+    public void OnSnapshotInstalled()
     {
         RefuseOnWitness();
-        Proposals.Superseded(_state.Leader);
+        Proposals.OnSnapshotInstalled(_state.Leader);
         Reads.Applied(_state.Applied);
     }
 

@@ -17,7 +17,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private const int BatchProposalsMax = 1024;
     private const int BatchBytesMax = 1024 * 1024;
 
-    private readonly RequestQueue _all = new(options.RequestTicks);
+    private readonly RequestQueue _requests = new(options.RequestTicks);
     private readonly Dictionary<long, ProposalInput> _sent = [];
     private readonly List<Proposal> _batch = [];
     private readonly LoggedEnvelopes _logged = new();
@@ -26,21 +26,21 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommitted = new();
 
     // Proposals that were forwarded and had no response when the leader was lost. If the same leader returns, they are forwarded again.
-    private readonly List<long> _unanswered = [];
+    private readonly List<long> _awaitingResponse = [];
     private List<ProposalInput> _unsent = [];
     private List<ProposalInput> _sending = [];
     private long _lastRequestId;
     private Term _appliedTerm;
     private bool _leaderMissing;
 
-    public int Count => _all.Count;
+    public int Count => _requests.Count;
 
     /// <summary>Whether the oldest proposal has used more than half of its timeout.</summary>
-    public bool IsBehind(long nowTick) => _all.First is { } oldest && oldest.DeadlineTick - nowTick < (options.RequestTicks + 1) / 2;
+    public bool IsBehind(long nowTick) => _requests.First is { } oldest && oldest.DeadlineTick - nowTick < (options.RequestTicks + 1) / 2;
 
     public void Add(ProposalInput proposal, long nowTick)
     {
-        _all.Add(proposal, nowTick);
+        _requests.Add(proposal, nowTick);
         _unsent.Add(proposal);
     }
 
@@ -50,8 +50,8 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     /// <summary>Hands unsent proposals to the core, in batches.</summary>
     public void Flush(RaftCore core)
     {
-        if (_unanswered.Count > 0 && core.Leader != NodeId.None)
-            RepeatUnanswered(core);
+        if (_awaitingResponse.Count > 0 && core.Leader != NodeId.None)
+            ResendPending(core);
         if (_unsent.Count == 0 || _leaderMissing)
             return;
         (_sending, _unsent) = (_unsent, _sending);
@@ -68,19 +68,19 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     /// <summary>Handles the response to a forwarded proposal.</summary>
-    public void Answered(ProposalResult answer, RaftCore core)
+    public void OnResponse(ProposalResult response, RaftCore core)
     {
-        if (!_sent.TryGetValue(answer.RequestId, out ProposalInput? proposal))
+        if (!_sent.TryGetValue(response.RequestId, out ProposalInput? proposal))
             return;
-        switch (answer.Status)
+        switch (response.Status)
         {
             // The leader processes a request ID only once, even if it rejects it, so a duplicate of the message cannot be appended.
             case ProposeStatus.TooLarge:
                 const string tooLarge = "The command is larger than the leader accepts.";
-                Fail(proposal, RaftKvError.TooLarge, tooLarge, WriteOutcome.NotApplied, answer.Leader);
+                Fail(proposal, RaftKvError.TooLarge, tooLarge, WriteOutcome.NotApplied, response.Leader);
                 break;
             case ProposeStatus.Busy:
-                Fail(proposal, RaftKvError.Busy, "Too many writes are pending at the leader.", WriteOutcome.NotApplied, answer.Leader);
+                Fail(proposal, RaftKvError.Busy, "Too many writes are pending at the leader.", WriteOutcome.NotApplied, response.Leader);
                 break;
             // For the same reason, a transferring leader has not appended it. Retry at the next tick or leader change, not immediately.
             case ProposeStatus.Transferring:
@@ -92,10 +92,10 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 Requeue(proposal);
                 break;
             // The request or its response was lost. Within one term the leader deduplicates by request ID, so it is safe to resend.
-            case ProposeStatus.Unknown when core.Term == proposal.SentIn:
+            case ProposeStatus.Unknown when core.Term == proposal.SentTerm:
                 proposal.WasRepeated = true;
                 if (core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
-                    _unanswered.Add(proposal.RequestId);
+                    _awaitingResponse.Add(proposal.RequestId);
                 break;
             default:
                 break;
@@ -103,18 +103,18 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     /// <summary>Completes the committed proposals that need no result. If this member no longer leads, they complete when they are applied.</summary>
-    public void EndCommitted(RaftCore core)
+    public void CompleteCommitted(RaftCore core)
     {
         while (_uncommitted.TryPeek(out (LogPosition Position, ProposalInput Proposal) next))
         {
-            bool leads = core.Role == Role.Leader && core.Term == next.Position.Term;
-            if (leads && core.Commit < next.Position.Index)
+            bool isLeader = core.Role == Role.Leader && core.Term == next.Position.Term;
+            if (isLeader && core.Commit < next.Position.Index)
                 return;
             _uncommitted.Dequeue();
-            if (!leads || next.Proposal.IsOver)
+            if (!isLeader || next.Proposal.IsCompleted)
                 continue;
             _sent.Remove(next.Proposal.RequestId);
-            _all.End(next.Proposal);
+            _requests.Complete(next.Proposal);
             next.Proposal.Succeed(new CommandResult(next.Position, default));
         }
     }
@@ -123,14 +123,14 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     {
         for (int i = 0; i < applied.Results.Count; i++)
         {
-            ProposalAnswer answer = applied.Results[i];
-            if (_sent.Remove(answer.RequestId, out ProposalInput? proposal))
+            ProposalAnswer response = applied.Results[i];
+            if (_sent.Remove(response.RequestId, out ProposalInput? proposal))
             {
-                _all.End(proposal);
-                proposal.Succeed(answer.Result);
+                _requests.Complete(proposal);
+                proposal.Succeed(response.Result);
             }
         }
-        (applied.Results as ResultList)?.Release();
+        (applied.Results as ProposalResultList)?.Release();
         if (applied.Through.Term > _appliedTerm)
         {
             _appliedTerm = applied.Through.Term;
@@ -141,42 +141,42 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     /// <summary>
     /// Fails all sent proposals with an unknown outcome after a snapshot has replaced the log, because it may or may not include them.
     /// </summary>
-    public void Superseded(NodeId leader)
+    public void OnSnapshotInstalled(NodeId leader)
     {
         ProposalInput[] sent = [.. _sent.Values];
         foreach (ProposalInput proposal in sent.OrderBy(proposal => proposal.RequestId))
         {
-            const string unknown = "This member installed a snapshot from another member, which may include the write.";
-            Fail(proposal, RaftKvError.Timeout, unknown, WriteOutcome.Unknown, leader);
+            const string message = "This member installed a snapshot from another member, which may include the write.";
+            Fail(proposal, RaftKvError.Timeout, message, WriteOutcome.Unknown, leader);
         }
     }
 
     /// <summary>Fails the proposals that have timed out.</summary>
     public void Expire(long nowTick, NodeId leader)
     {
-        while (_all.Expired(nowTick) is ProposalInput proposal)
+        while (_requests.PeekExpired(nowTick) is ProposalInput proposal)
         {
             if (IsSent(proposal))
                 Fail(proposal, RaftKvError.Timeout, "The deadline passed; the write may still be applied.", WriteOutcome.Unknown, leader);
             else
             {
-                string missing = options.WithOutages("No leader accepted the write before the deadline.");
-                Fail(proposal, RaftKvError.NoLeader, missing, WriteOutcome.NotApplied, leader);
+                string message = options.WithOutages("No leader accepted the write before the deadline.");
+                Fail(proposal, RaftKvError.NoLeader, message, WriteOutcome.NotApplied, leader);
             }
         }
-        _unsent.RemoveAll(static proposal => proposal.IsOver);
+        _unsent.RemoveAll(static proposal => proposal.IsCompleted);
     }
 
     /// <inheritdoc cref="LoggedEnvelopes.Collect"/>
     public void CollectEnvelopes(RaftCore core, InFlightReadys readys, LogIndex applied) =>
-        _logged.Collect(core, readys.Last, readys.Done, applied);
+        _logged.Collect(core, readys.Last, readys.ReturnedThrough, applied);
 
     /// <summary>Fails the proposals that no leader has accepted. They are in no log.</summary>
     public void RefuseUnsent(RaftKvException refusal)
     {
         foreach (ProposalInput proposal in _unsent)
         {
-            if (!proposal.IsOver)
+            if (!proposal.IsCompleted)
                 Fail(proposal, refusal.Error, refusal.Message, WriteOutcome.NotApplied, refusal.LeaderHint ?? NodeId.None);
         }
         _unsent.Clear();
@@ -185,7 +185,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     /// <summary>Fails all pending proposals.</summary>
     public void Stop(RaftKvException reason)
     {
-        while (_all.First is ProposalInput proposal)
+        while (_requests.First is ProposalInput proposal)
         {
             WriteOutcome outcome = IsSent(proposal) ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
             Fail(proposal, reason.Error, reason.Message, outcome, NodeId.None, reason.InnerException);
@@ -193,16 +193,16 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         _unsent.Clear();
     }
 
-    private static bool IsSent(ProposalInput proposal) => proposal.SentIn != Term.Zero;
+    private static bool IsSent(ProposalInput proposal) => proposal.SentTerm != Term.Zero;
 
-    private void RepeatUnanswered(RaftCore core)
+    private void ResendPending(RaftCore core)
     {
-        foreach (long requestId in _unanswered)
+        foreach (long requestId in _awaitingResponse)
         {
-            if (_sent.TryGetValue(requestId, out ProposalInput? proposal) && proposal.SentIn == core.Term)
+            if (_sent.TryGetValue(requestId, out ProposalInput? proposal) && proposal.SentTerm == core.Term)
                 core.Propose(requestId, proposal.Envelope);
         }
-        _unanswered.Clear();
+        _awaitingResponse.Clear();
     }
 
     // Fills the batch from the given list index, skipping completed proposals, and returns the index after the batch.
@@ -212,10 +212,10 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         for (int bytes = 0; next < _sending.Count && _batch.Count < BatchProposalsMax && bytes < BatchBytesMax; next++)
         {
             ProposalInput proposal = _sending[next];
-            if (proposal.IsOver)
+            if (proposal.IsCompleted)
                 continue;
             proposal.RequestId = ++_lastRequestId;
-            CommandEnvelope.Seal(proposal.Envelope.Span, options.Self, options.Session, proposal.RequestId);
+            CommandEnvelope.WriteHeader(proposal.Envelope.Span, options.Self, options.Session, proposal.RequestId);
             _batch.Add(new Proposal(proposal.RequestId, proposal.Envelope));
             bytes += proposal.Bytes;
         }
@@ -231,15 +231,15 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         for (int i = start; i < end; i++)
         {
             ProposalInput proposal = _sending[i];
-            if (proposal.IsOver)
+            if (proposal.IsCompleted)
                 continue;
             switch (result.Status)
             {
                 case ProposeStatus.Appended or ProposeStatus.Forwarded:
-                    proposal.SentIn = term;
+                    proposal.SentTerm = term;
                     _sent.Add(proposal.RequestId, proposal);
                     if (result.Status == ProposeStatus.Appended)
-                        Logged(proposal, result.Position.Term, index);
+                        OnAppended(proposal, result.Position.Term, index);
                     index = index.Next;
                     break;
                 case ProposeStatus.NoLeader or ProposeStatus.Transferring or ProposeStatus.NotLeader:
@@ -256,14 +256,14 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         }
     }
 
-    private void Logged(ProposalInput proposal, Term term, LogIndex index)
+    private void OnAppended(ProposalInput proposal, Term term, LogIndex index)
     {
-        if (proposal.EndsCommitted)
+        if (proposal.CompletesOnCommit)
             _uncommitted.Enqueue((new LogPosition(term, index), proposal));
-        if (proposal.Lent is not { } lent)
+        if (proposal.RentedBuffer is not { } rented)
             return;
-        _logged.Add(term, index, lent.Pool, lent.Memory);
-        proposal.LeaveToLog();
+        _logged.Add(term, index, rented.Pool, rented.Memory);
+        proposal.TransferBufferToLog();
     }
 
     // Requeues the unapplied proposals of earlier terms. An entry of a later term has been applied, so they can never be committed.
@@ -272,7 +272,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         List<ProposalInput> overwritten = [];
         foreach (ProposalInput proposal in _sent.Values)
         {
-            if (proposal.SentIn < _appliedTerm)
+            if (proposal.SentTerm < _appliedTerm)
                 overwritten.Add(proposal);
         }
         overwritten.Sort(static (left, right) => left.RequestId.CompareTo(right.RequestId));
@@ -283,7 +283,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private void Requeue(ProposalInput proposal)
     {
         _sent.Remove(proposal.RequestId);
-        proposal.SentIn = Term.Zero;
+        proposal.SentTerm = Term.Zero;
         proposal.WasRepeated = false;
         // Copy the command, because the log may still refer to the old buffer, which must never change.
         proposal.CopyEnvelope();
@@ -294,7 +294,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         ProposalInput proposal, RaftKvError error, string message, WriteOutcome outcome, NodeId leader, Exception? inner = null)
     {
         _sent.Remove(proposal.RequestId);
-        _all.End(proposal);
+        _requests.Complete(proposal);
         proposal.Fail(new RaftKvException(message, outcome, leader == NodeId.None ? null : leader, inner) { Error = error });
     }
 }

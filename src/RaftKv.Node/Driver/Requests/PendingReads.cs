@@ -8,23 +8,23 @@ namespace RaftKv.Node.Driver;
 internal sealed class PendingReads(NodeDriverOptions options)
 {
     // The maximum number of pooled lists, and the maximum capacity of each.
-    private const int SpareMax = 16;
-    private const int SpareReadsMax = 4096;
+    private const int PooledListsMax = 16;
+    private const int PooledCapacityMax = 4096;
 
-    private readonly RequestQueue _all = new(options.RequestTicks);
-    private readonly Dictionary<long, List<ReadInput>> _asked = [];
+    private readonly RequestQueue _requests = new(options.RequestTicks);
+    private readonly Dictionary<long, List<ReadInput>> _submitted = [];
     private readonly PriorityQueue<List<ReadInput>, long> _confirmed = new();
-    private readonly Stack<List<ReadInput>> _spare = new();
-    private List<ReadInput> _unasked = [];
+    private readonly Stack<List<ReadInput>> _listPool = new();
+    private List<ReadInput> _unsent = [];
     private long _lastRequestId;
     private bool _leaderMissing;
 
-    public int Count => _all.Count;
+    public int Count => _requests.Count;
 
     public void Add(ReadInput read, long nowTick)
     {
-        _all.Add(read, nowTick);
-        _unasked.Add(read);
+        _requests.Add(read, nowTick);
+        _unsent.Add(read);
     }
 
     /// <summary>Returns the next ID for a read request to the core.</summary>
@@ -36,7 +36,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
     /// <summary>Submits one read request to the core for all reads that have arrived since the last one.</summary>
     public void Flush(RaftCore core)
     {
-        if (_unasked.Count == 0 || _leaderMissing)
+        if (_unsent.Count == 0 || _leaderMissing)
             return;
         long requestId = TakeRequestId();
         if (core.Read(requestId) != ReadStatus.Waiting)
@@ -44,25 +44,25 @@ internal sealed class PendingReads(NodeDriverOptions options)
             _leaderMissing = true;
             return;
         }
-        _asked.Add(requestId, _unasked);
-        _unasked = _spare.TryPop(out List<ReadInput>? spare) ? spare : [];
+        _submitted.Add(requestId, _unsent);
+        _unsent = _listPool.TryPop(out List<ReadInput>? spare) ? spare : [];
     }
 
-    public void Answered(ReadResult answer, LogIndex applied)
+    public void OnReadResult(ReadResult result, LogIndex applied)
     {
-        if (!_asked.Remove(answer.RequestId, out List<ReadInput>? reads))
+        if (!_submitted.Remove(result.RequestId, out List<ReadInput>? reads))
             return;
-        if (answer.Outcome == ReadOutcome.Confirmed)
+        if (result.Outcome == ReadOutcome.Confirmed)
         {
-            if (applied >= answer.Index)
+            if (applied >= result.Index)
                 Succeed(reads);
             else
-                _confirmed.Enqueue(reads, answer.Index.Value);
+                _confirmed.Enqueue(reads, result.Index.Value);
             return;
         }
         // An immediate retry could spin while leadership is unsettled, so retry at the next tick or leader change.
         _leaderMissing = true;
-        _unasked.AddRange(reads);
+        _unsent.AddRange(reads);
         Reuse(reads);
     }
 
@@ -78,34 +78,34 @@ internal sealed class PendingReads(NodeDriverOptions options)
     /// <summary>Fails the reads that have timed out.</summary>
     public void Expire(long nowTick, NodeId leader)
     {
-        while (_all.Expired(nowTick) is ReadInput read)
+        while (_requests.PeekExpired(nowTick) is ReadInput read)
         {
             string message = leader == NodeId.None
                 ? options.WithOutages("No leader was known before the read's deadline.")
                 : "The leader did not confirm the read before the deadline.";
             Fail(read, leader == NodeId.None ? RaftKvError.NoLeader : RaftKvError.Timeout, message, leader);
         }
-        _unasked.RemoveAll(static read => read.IsOver);
+        _unsent.RemoveAll(static read => read.IsCompleted);
     }
 
     /// <summary>Fails the reads that have not been submitted to a leader.</summary>
-    public void RefuseUnasked(RaftKvException refusal)
+    public void RefuseUnsent(RaftKvException refusal)
     {
-        foreach (ReadInput read in _unasked)
+        foreach (ReadInput read in _unsent)
         {
-            if (!read.IsOver)
+            if (!read.IsCompleted)
                 Fail(read, refusal.Error, refusal.Message, refusal.LeaderHint ?? NodeId.None);
         }
-        _unasked.Clear();
+        _unsent.Clear();
     }
 
     /// <summary>Fails all pending reads.</summary>
     public void Stop(RaftKvException reason)
     {
-        while (_all.First is ReadInput read)
+        while (_requests.First is ReadInput read)
             Fail(read, reason.Error, reason.Message, NodeId.None, reason.InnerException);
-        _unasked.Clear();
-        _asked.Clear();
+        _unsent.Clear();
+        _submitted.Clear();
         _confirmed.Clear();
     }
 
@@ -113,9 +113,9 @@ internal sealed class PendingReads(NodeDriverOptions options)
     {
         foreach (ReadInput read in reads)
         {
-            if (read.IsOver)
+            if (read.IsCompleted)
                 continue;
-            _all.End(read);
+            _requests.Complete(read);
             read.Succeed();
         }
         Reuse(reads);
@@ -124,13 +124,13 @@ internal sealed class PendingReads(NodeDriverOptions options)
     private void Reuse(List<ReadInput> reads)
     {
         reads.Clear();
-        if (_spare.Count < SpareMax && reads.Capacity <= SpareReadsMax)
-            _spare.Push(reads);
+        if (_listPool.Count < PooledListsMax && reads.Capacity <= PooledCapacityMax)
+            _listPool.Push(reads);
     }
 
     private void Fail(ReadInput read, RaftKvError error, string message, NodeId leader, Exception? inner = null)
     {
-        _all.End(read);
+        _requests.Complete(read);
         NodeId? hint = leader == NodeId.None ? null : leader;
         read.Fail(new RaftKvException(message, WriteOutcome.NotApplied, hint, inner) { Error = error });
     }

@@ -11,34 +11,34 @@ internal sealed class RequestQueue(int requestTicks)
     public void Add(RequestInput request, long nowTick)
     {
         request.DeadlineTick = nowTick + requestTicks;
-        request.Earlier = _last;
+        request.Previous = _last;
         if (_last is null)
             _first = request;
         else
-            _last.Later = request;
+            _last.Next = request;
         _last = request;
         Count++;
     }
 
     /// <summary>Marks a request as completed and removes it.</summary>
-    public void End(RequestInput request)
+    public void Complete(RequestInput request)
     {
-        Invariant.Check(!request.IsOver);
-        request.IsOver = true;
-        if (request.Earlier is null)
-            _first = request.Later;
+        Invariant.Check(!request.IsCompleted);
+        request.IsCompleted = true;
+        if (request.Previous is null)
+            _first = request.Next;
         else
-            request.Earlier.Later = request.Later;
-        if (request.Later is null)
-            _last = request.Earlier;
+            request.Previous.Next = request.Next;
+        if (request.Next is null)
+            _last = request.Previous;
         else
-            request.Later.Earlier = request.Earlier;
-        (request.Earlier, request.Later) = (null, null);
+            request.Next.Previous = request.Previous;
+        (request.Previous, request.Next) = (null, null);
         Count--;
     }
 
     /// <summary>The request with the earliest deadline, if that has passed.</summary>
-    public RequestInput? Expired(long nowTick) => _first is { } first && first.DeadlineTick <= nowTick ? first : null;
+    public RequestInput? PeekExpired(long nowTick) => _first is { } first && first.DeadlineTick <= nowTick ? first : null;
 
     /// <summary>The request with the earliest deadline.</summary>
     public RequestInput? First => _first;

@@ -22,7 +22,7 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
     private bool _hasLogged;
 
     // The term in which this member was the leader at its last tick, or zero if it was not the leader.
-    private Term _ledTerm;
+    private Term _leaderTerm;
 
     // The commit index when another member last finished draining. The last backup must include it.
     private LogIndex _drainedCommit;
@@ -37,10 +37,10 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
     public bool RefusesRequests => _isClosing && _drainingSince is not null && !IsLeader;
 
     /// <summary>Whether the last leader has finished and every voter is shutting down, so that the leadership need not move.</summary>
-    public bool IsOver => HasFinished && _notices.Others.Where(Members.IsVoter).All(_notices.IsShuttingDown);
+    public bool IsComplete => HasFinished && _notices.Peers.Where(Members.IsVoter).All(_notices.IsShuttingDown);
 
     /// <summary>Whether all other members are shutting down too, so that no learner can replace this member as a voter.</summary>
-    public bool IncludesAll => _notices.Others.All(_notices.IsShuttingDown);
+    public bool AreAllStopping => _notices.Peers.All(_notices.IsShuttingDown);
 
     /// <summary>Whether the member must not exit yet, even if its own application has drained.</summary>
     public bool MustStay
@@ -48,9 +48,9 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
         get
         {
             // Stay for up to half the stop timeout beyond the grace period, which is the time that a store allows for the leader's last backup.
-            if (_drainingSince is null || Now >= _graceEndsAt + (_options.StopTicks / 2) || !IsNeeded)
+            if (_drainingSince is null || Now >= _graceEndsAt + (_options.StopTicks / 2) || !IsNeededForQuorum)
                 return false;
-            return (Now < _graceEndsAt && (MayHearOfMore || Draining.Any())) || (IsLeader ? AwaitsLastBackup : AwaitsLeader);
+            return (Now < _graceEndsAt && (AwaitsMoreNotices || Draining.Any())) || (IsLeader ? AwaitsLastBackup : AwaitsLeader);
         }
     }
 
@@ -60,28 +60,28 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
 
     private Configuration Members => membership.Configuration;
 
-    private IEnumerable<NodeId> Draining => _notices.In(ShutdownPhase.Draining);
+    private IEnumerable<NodeId> Draining => _notices.PeersIn(ShutdownPhase.Draining);
 
-    private bool HasFinished => _notices.Own == ShutdownPhase.Finished || _notices.In(ShutdownPhase.Finished).Any();
+    private bool HasFinished => _notices.LocalPhase == ShutdownPhase.Finished || _notices.PeersIn(ShutdownPhase.Finished).Any();
 
-    private bool IsNeeded => Members.IsVoter(_options.Self) && _notices.Others.Any()
-        && !(IsRunning(Members.Voters) && (!Members.IsJoint || IsRunning(Members.VotersOutgoing)));
+    private bool IsNeededForQuorum => Members.IsVoter(_options.Self) && _notices.Peers.Any()
+        && !(HasRunningQuorum(Members.Voters) && (!Members.IsJoint || HasRunningQuorum(Members.VotersOutgoing)));
 
     // Whether to wait for further shutdown notices, because replicas that are stopped together get their signals moments apart. A member that stops
     // alone waits only briefly for responses: members that are down, or of an earlier release, never respond.
-    private bool MayHearOfMore => _notices.Others.Any(_notices.IsShuttingDown)
-        ? !IncludesAll && Now - _drainingSince < _options.ElectionTicks
-        : _notices.In(null).Any() && Now - _drainingSince < _options.ElectionTicks / 3;
+    private bool AwaitsMoreNotices => _notices.Peers.Any(_notices.IsShuttingDown)
+        ? !AreAllStopping && Now - _drainingSince < _options.ElectionTicks
+        : _notices.PeersIn(null).Any() && Now - _drainingSince < _options.ElectionTicks / 3;
 
     // Whether the leader must stay for the last backup. If it closed too early, it stays until a successor can take over the backup. Otherwise it
     // waits until no transfer is in progress, it has led for a tick (so that the layer above has noticed), and it has applied the drained members'
     // writes.
     private bool AwaitsLastBackup => MayClose
         ? !_isLastLeader && Successor != NodeId.None
-        : !_isStopping && (requests.HandOver.Target != NodeId.None || _ledTerm != context.Core.Term || context.State.Applied < _drainedCommit);
+        : !_isStopping && (requests.HandOver.Target != NodeId.None || _leaderTerm != context.Core.Term || context.State.Applied < _drainedCommit);
 
     private bool AwaitsLeader => !HasFinished && !requests.CatchUp.IsCutOff
-        && (context.Core.Leader == NodeId.None ? _notices.Others.Any(_notices.IsShuttingDown) : _notices.IsShuttingDown(context.Core.Leader));
+        && (context.Core.Leader == NodeId.None ? _notices.Peers.Any(_notices.IsShuttingDown) : _notices.IsShuttingDown(context.Core.Leader));
 
     // The most up-to-date voter that has not closed.
     private NodeId Successor => context.Core.Status.Peers
@@ -104,17 +104,17 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
     /// <summary>A stop was requested, so the layer above has nothing more to save.</summary>
     public void Stop() => (_isClosing, _isStopping) = (true, true);
 
-    public void Heard(NodeId from, ShutdownNotice notice)
+    public void OnNotice(NodeId from, ShutdownNotice notice)
     {
         if (notice.Phase > ShutdownPhase.Draining && _notices.PhaseOf(from) != notice.Phase)
             _drainedCommit = context.Core.Commit;
-        _notices.Heard(from, notice, response: _isStopping ? ShutdownPhase.Closed : ShutdownPhase.Running);
+        _notices.OnNotice(from, notice, response: _isStopping ? ShutdownPhase.Closed : ShutdownPhase.Running);
     }
 
     public void Tick()
     {
-        _ledTerm = context.State.Role == Role.Leader ? context.Core.Term : Term.Zero;
-        _notices.Repeat();
+        _leaderTerm = context.State.Role == Role.Leader ? context.Core.Term : Term.Zero;
+        _notices.Resend();
     }
 
     /// <summary>Advances the phase, and notifies the others if it has changed.</summary>
@@ -127,10 +127,10 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
         }
 
         if (MustStay)
-            Stay();
+            StayForQuorum();
         else if (!MayClose || _isStopping)
-            (MayClose, _isLastLeader) = (true, _isLastLeader || (IsLeader && IsNeeded));
-        if (_notices.Own != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
+            (MayClose, _isLastLeader) = (true, _isLastLeader || (IsLeader && IsNeededForQuorum));
+        if (_notices.LocalPhase != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
             _notices.Announce(DrainedPhase());
     }
 
@@ -139,16 +139,17 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
         : _isStopping ? ShutdownPhase.Finished
         : ShutdownPhase.Drained;
 
-    private void Stay()
+    private void StayForQuorum()
     {
-        _isLastLeader &= !Draining.Any() && (IsLeader || _notices.Own == ShutdownPhase.Finished);
+        _isLastLeader &= !Draining.Any() && (IsLeader || _notices.LocalPhase == ShutdownPhase.Finished);
         if (MayClose && _isStopping && !_isLastLeader && IsLeader && requests.HandOver.Target == NodeId.None)
             requests.HandOver.Attempt(context.Core, Successor);
-        if (_hasLogged || MayHearOfMore || !Draining.Any())
+        if (_hasLogged || AwaitsMoreNotices || !Draining.Any())
             return;
         _hasLogged = true;
-        context.Observer.StaysForOthers(MemberListText.Of(Draining));
+        context.Observer.StayingForQuorum(MemberListText.Of(Draining));
     }
 
-    private bool IsRunning(ReadOnlySpan<NodeId> voters) => 2 * voters.ToArray().Intersect(_notices.In(ShutdownPhase.Running)).Count() > voters.Length;
+    private bool HasRunningQuorum(ReadOnlySpan<NodeId> voters) =>
+        2 * voters.ToArray().Intersect(_notices.PeersIn(ShutdownPhase.Running)).Count() > voters.Length;
 }

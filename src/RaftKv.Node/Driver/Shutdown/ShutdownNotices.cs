@@ -7,75 +7,75 @@ namespace RaftKv.Node.Driver;
 internal sealed class ShutdownNotices(DriverContext context, Membership membership)
 {
     private readonly NodeDriverOptions _options = context.Options;
-    private readonly Dictionary<NodeId, (ShutdownNotice Notice, long Tick)> _heard = [];
+    private readonly Dictionary<NodeId, (ShutdownNotice Notice, long Tick)> _received = [];
 
     /// <summary>The phase that this member has announced.</summary>
-    public ShutdownPhase Own { get; private set; }
+    public ShutdownPhase LocalPhase { get; private set; }
 
-    public IEnumerable<NodeId> Others => membership.Configuration.Members().Where(member => member != _options.Self);
+    public IEnumerable<NodeId> Peers => membership.Configuration.Members().Where(member => member != _options.Self);
 
     /// <summary>
     /// Returns a member's phase, or null if it has not responded lately. A member that became unreachable during its shutdown counts as closed.
     /// </summary>
     public ShutdownPhase? PhaseOf(NodeId member)
     {
-        if (!_heard.TryGetValue(member, out (ShutdownNotice Notice, long Tick) last))
+        if (!_received.TryGetValue(member, out (ShutdownNotice Notice, long Tick) last))
             return null;
         return last.Notice.Phase == ShutdownPhase.Finished || IsRecent(last.Tick) ? last.Notice.Phase
             : last.Notice.Phase == ShutdownPhase.Running ? null
             : ShutdownPhase.Closed;
     }
 
-    public IEnumerable<NodeId> In(ShutdownPhase? phase) => Others.Where(member => PhaseOf(member) == phase);
+    public IEnumerable<NodeId> PeersIn(ShutdownPhase? phase) => Peers.Where(member => PhaseOf(member) == phase);
 
     public bool IsShuttingDown(NodeId member) => PhaseOf(member) > ShutdownPhase.Running;
 
     public void Announce(ShutdownPhase phase)
     {
-        if (phase == Own)
+        if (phase == LocalPhase)
             return;
-        Own = phase;
-        Repeat();
+        LocalPhase = phase;
+        Resend();
     }
 
     /// <summary>Resends this member's notice during a shutdown. Called at every tick, because a notice can be lost.</summary>
-    public void Repeat()
+    public void Resend()
     {
-        if (Own == ShutdownPhase.Running)
+        if (LocalPhase == ShutdownPhase.Running)
         {
-            ForgetOld();
+            RemoveStale();
             return;
         }
 
         // Learners are connected only to voters.
         Configuration members = membership.Configuration;
-        foreach (NodeId member in Others.Where(member => members.IsVoter(member) || members.IsVoter(_options.Self)))
-            Send(member, Own);
+        foreach (NodeId member in Peers.Where(member => members.IsVoter(member) || members.IsVoter(_options.Self)))
+            Send(member, LocalPhase);
     }
 
     /// <param name="from">The sender.</param>
     /// <param name="notice">The sender's phase.</param>
     /// <param name="response">The phase to respond with, unless this member has announced a shutdown of its own.</param>
-    public void Heard(NodeId from, ShutdownNotice notice, ShutdownPhase response)
+    public void OnNotice(NodeId from, ShutdownNotice notice, ShutdownPhase response)
     {
         if (!membership.Configuration.IsMember(from))
             return;
         // Ignore a stale notice. Within one session, a member never returns to Running or Draining from a later phase.
-        ShutdownNotice last = _heard.GetValueOrDefault(from).Notice;
+        ShutdownNotice last = _received.GetValueOrDefault(from).Notice;
         if (notice.Phase <= ShutdownPhase.Draining && notice.Phase < last.Phase && notice.Session == last.Session)
             return;
-        _heard[from] = (notice, context.State.Tick);
-        if (Own == ShutdownPhase.Running && notice.Phase is ShutdownPhase.Draining or ShutdownPhase.Drained)
+        _received[from] = (notice, context.State.Tick);
+        if (LocalPhase == ShutdownPhase.Running && notice.Phase is ShutdownPhase.Draining or ShutdownPhase.Drained)
             Send(from, response);
     }
 
     // Forgets old notices, because a member that exited well before this member's shutdown may have restarted since.
-    private void ForgetOld()
+    private void RemoveStale()
     {
-        foreach ((NodeId member, (_, long tick)) in _heard)
+        foreach ((NodeId member, (_, long tick)) in _received)
         {
             if (!IsRecent(tick))
-                _heard.Remove(member);
+                _received.Remove(member);
         }
     }
 

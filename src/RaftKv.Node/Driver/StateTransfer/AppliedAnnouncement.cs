@@ -15,15 +15,15 @@ internal sealed class AppliedAnnouncement(ITransport transport, GroupId group)
 
     private LogIndex _announced;
     private long _repeatAt = PauseTicksMin;
-    private int _pause = PauseTicksMin;
+    private int _backoffTicks = PauseTicksMin;
 
     public void Tick(long tick, LogIndex applied)
     {
-        bool isNews = applied != _announced;
-        if (!isNews && tick < _repeatAt)
+        bool hasChanged = applied != _announced;
+        if (!hasChanged && tick < _repeatAt)
             return;
-        _pause = isNews ? PauseTicksMin : Math.Min(2 * _pause, PauseTicksMax);
-        _repeatAt = tick + _pause;
+        _backoffTicks = hasChanged ? PauseTicksMin : Math.Min(2 * _backoffTicks, PauseTicksMax);
+        _repeatAt = tick + _backoffTicks;
         _announced = applied;
         transport.Announce(group, applied);
     }

@@ -13,19 +13,19 @@ internal sealed class LogRetention
     private const long ReleaseBytesMin = 4 * 1024 * 1024;
 
     private readonly SortedList<NodeId, LogIndex> _peersApplied = [];
-    private readonly LogBytes _bytes;
-    private readonly LogBytes _bytesWhenLow;
+    private readonly LogTailTracker _tail;
+    private readonly LogTailTracker _tailWhenLow;
     private readonly long _keptWhenLow;
     private readonly Func<bool>? _isLowOnSpace;
     private readonly Func<LogIndex>? _erasedThrough;
 
     // One index for every ReleaseBytesMin bytes of unreleased entries.
     private readonly Queue<LogIndex> _marks = [];
-    private readonly Func<bool>? _isShortOfRoom;
+    private readonly Func<bool>? _isShortOfSpace;
     private readonly int _shortTicksMax;
     private readonly NodeId _self;
     private readonly long _entriesMin;
-    private readonly bool _givesState;
+    private readonly bool _supportsSnapshots;
     private readonly bool _isAutomatic;
     private bool _isWitness;
     private bool _isExcluded;
@@ -33,23 +33,23 @@ internal sealed class LogRetention
     private LogIndex _released;
     private bool _isReleasing;
     private long _bytesSinceMark;
-    private long _hadRoomAt;
+    private long _hadSpaceAt;
 
     public LogRetention(NodeDriverOptions options, RaftStatus start)
     {
         _self = options.Self;
         _entriesMin = options.ReleaseEntriesMin;
-        _givesState = options.GivesState;
+        _supportsSnapshots = options.GivesState;
         _isAutomatic = options.Voters > 0;
-        (_isShortOfRoom, _shortTicksMax) = (options.IsShortOfRoom, 2 * options.ElectionTicks);
+        (_isShortOfSpace, _shortTicksMax) = (options.IsShortOfSpace, 2 * options.ElectionTicks);
         _machineDurable = options.MachineDurable.Index;
         _released = start.Base.Index;
-        _bytes = new LogBytes(start.Applied, options.LogBytesKeptMax);
+        _tail = new LogTailTracker(start.Applied, options.LogBytesKeptMax);
         (_isLowOnSpace, _keptWhenLow) = (options.IsLowOnSpace, options.LogBytesKeptWhenLow);
         _erasedThrough = options.ErasedThrough;
-        _bytesWhenLow = new LogBytes(start.Applied, Math.Min(options.LogBytesKeptMax, _keptWhenLow));
+        _tailWhenLow = new LogTailTracker(start.Applied, Math.Min(options.LogBytesKeptMax, _keptWhenLow));
         Transfers = new OutgoingTransfers(options);
-        Follow(start.Configuration);
+        SetConfiguration(start.Configuration);
     }
 
     /// <summary>The snapshots that are being sent. Their receivers need the entries that follow.</summary>
@@ -70,8 +70,8 @@ internal sealed class LogRetention
     /// <summary>Accounts for entries that are about to be applied.</summary>
     public void Applying(ReadOnlySpan<Entry> entries)
     {
-        _bytes.Add(entries);
-        _bytesWhenLow.Add(entries);
+        _tail.Add(entries);
+        _tailWhenLow.Add(entries);
         foreach (Entry entry in entries)
         {
             Transfers.Applying(entry.SizeBytes);
@@ -84,11 +84,11 @@ internal sealed class LogRetention
     }
 
     /// <summary>Stops tracking removed members. A new member is assumed to need the whole log.</summary>
-    public void Follow(Configuration configuration)
+    public void SetConfiguration(Configuration configuration)
     {
         // With automatic membership, learners get no announcements from each other.
-        bool hearsAll = !_isAutomatic || configuration.IsVoter(_self);
-        NodeId[] members = [.. configuration.Members().Where(member => hearsAll || configuration.IsVoter(member))];
+        bool tracksLearners = !_isAutomatic || configuration.IsVoter(_self);
+        NodeId[] members = [.. configuration.Members().Where(member => tracksLearners || configuration.IsVoter(member))];
         for (int i = _peersApplied.Count - 1; i >= 0; i--)
         {
             if (!members.Contains(_peersApplied.GetKeyAtIndex(i)))
@@ -116,8 +116,8 @@ internal sealed class LogRetention
     {
         _released = through;
         _isReleasing = false;
-        _bytes.Reset(through);
-        _bytesWhenLow.Reset(through);
+        _tail.Reset(through);
+        _tailWhenLow.Reset(through);
         _marks.Clear();
     }
 
@@ -125,13 +125,13 @@ internal sealed class LogRetention
     public LogIndex Durable(LogIndex applied) => _isWitness ? applied : LogIndex.Min(_machineDurable, applied);
 
     /// <summary>Returns the entry through which to release the log now, or null if a release is not worthwhile.</summary>
-    public LogIndex? Next(LogIndex applied, long nowTick)
+    public LogIndex? NextRelease(LogIndex applied, long nowTick)
     {
-        bool isShort = _isShortOfRoom?.Invoke() == true;
-        if (!isShort)
-            _hadRoomAt = nowTick;
+        bool isShortOfSpace = _isShortOfSpace?.Invoke() == true;
+        if (!isShortOfSpace)
+            _hadSpaceAt = nowTick;
         // Without snapshots, a replica that joins automatically needs the whole log.
-        if (_isReleasing || (_isAutomatic && !_givesState))
+        if (_isReleasing || (_isAutomatic && !_supportsSnapshots))
             return null;
         // Without the entries before its removal, a restarted member would wait to be admitted instead of stopping.
         if (_isExcluded)
@@ -139,17 +139,17 @@ internal sealed class LogRetention
         LogIndex through = Durable(applied);
         // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
         // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
-        bool keepsNothing = nowTick - _hadRoomAt > _shortTicksMax;
-        bool isLow = isShort || _isLowOnSpace?.Invoke() == true;
-        LogIndex keptFrom = !_givesState ? LogIndex.Zero : keepsNothing ? through : isLow ? _bytesWhenLow.First : _bytes.First;
+        bool keepsNothing = nowTick - _hadSpaceAt > _shortTicksMax;
+        bool isLowOnSpace = isShortOfSpace || _isLowOnSpace?.Invoke() == true;
+        LogIndex keptFrom = !_supportsSnapshots ? LogIndex.Zero : keepsNothing ? through : isLowOnSpace ? _tailWhenLow.First : _tail.First;
         LogIndex erased = _erasedThrough?.Invoke() ?? LogIndex.Zero;
         keptFrom = LogIndex.Max(keptFrom, erased);
         Transfers.CancelErased(erased);
         if (SlowestPeer() is { } slowest)
             through = LogIndex.Min(through, LogIndex.Max(slowest, keptFrom));
-        through = Transfers.Limit(through, spareBytes: keepsNothing ? ReleaseBytesMin : isLow ? _keptWhenLow : null, nowTick);
+        through = Transfers.Limit(through, spareBytes: keepsNothing ? ReleaseBytesMin : isLowOnSpace ? _keptWhenLow : null, nowTick);
         bool isLarge = _marks.TryPeek(out LogIndex mark) && mark <= through;
-        if (through.Value - _released.Value < (isLow || isLarge || _released < erased ? 1 : _entriesMin))
+        if (through.Value - _released.Value < (isLowOnSpace || isLarge || _released < erased ? 1 : _entriesMin))
             return null;
         _isReleasing = true;
         return through;

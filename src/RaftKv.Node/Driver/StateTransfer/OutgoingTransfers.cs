@@ -60,14 +60,14 @@ internal sealed class OutgoingTransfers(NodeDriverOptions options)
         for (int i = _transfers.Count - 1; i >= 0; i--)
         {
             Transfer transfer = _transfers[i];
-            long held = _appliedBytes - transfer.AppliedBytes;
+            long retainedBytes = _appliedBytes - transfer.AppliedBytes;
             // Allow two election timeouts for connecting, during which even a fast transfer sends nothing.
-            bool isOvertaken = nowTick - transfer.OpenedTick > 2 * options.ElectionTicks
-                && held > Math.Max(options.LogBytesKeptMax, transfer.Snapshot.BytesSent);
-            bool isTooCostly = isOvertaken || held > spareBytes;
+            bool isTooSlow = nowTick - transfer.OpenedTick > 2 * options.ElectionTicks
+                && retainedBytes > Math.Max(options.LogBytesKeptMax, transfer.Snapshot.BytesSent);
+            bool isTooCostly = isTooSlow || retainedBytes > spareBytes;
             if (isTooCostly)
             {
-                transfer.Snapshot.Cancel($"the transfer was cancelled, because {held} bytes of log had to be kept for it. "
+                transfer.Snapshot.Cancel($"the transfer was cancelled, because {retainedBytes} bytes of log had to be kept for it. "
                     + "The link is too slow for the rate of writes, or the sender is low on disk space");
             }
             if (isTooCostly || transfer.UntilTick <= nowTick)

@@ -11,17 +11,17 @@ namespace RaftKv.Node.Driver;
 internal sealed class StateTransfer(DriverContext context, RaftStatus start)
 {
     private readonly LogRetention _retention = new(context.Options, start);
-    private readonly Installation _installation = new(context);
+    private readonly SnapshotInstaller _installation = new(context);
     private readonly AppliedAnnouncement _announcement = new(context.Transport, context.Options.Group);
 
     /// <summary>Whether a snapshot is being installed, so that the core is paused.</summary>
-    public bool IsUnderWay => _installation.IsUnderWay;
+    public bool IsInstalling => _installation.IsInstalling;
 
     /// <summary>The number of the last fetch.</summary>
     public long LastFetch => _installation.LastFetch;
 
     /// <summary>Handles the core's request for a snapshot.</summary>
-    public void Order(SnapshotOrder order) => _installation.Order(order);
+    public void HandleOrder(SnapshotOrder order) => _installation.HandleOrder(order);
 
     /// <summary>Keeps the leader in contact while the core is paused. Other messages are dropped, and their senders repeat them.</summary>
     public void ReceiveWhileInstalling(Message message)
@@ -34,15 +34,15 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
     public void Applying(ReadOnlySpan<Entry> entries) => _retention.Applying(entries);
 
     /// <summary>Called when a new configuration takes effect.</summary>
-    public void Follow(Configuration configuration) => _retention.Follow(configuration);
+    public void SetConfiguration(Configuration configuration) => _retention.SetConfiguration(configuration);
 
     public void Tick()
     {
         DriverState state = context.State;
         _announcement.Tick(state.Tick, _retention.Durable(state.Applied));
-        if (_retention.Next(state.Applied, state.Tick) is not { } through)
+        if (_retention.NextRelease(state.Applied, state.Tick) is not { } through)
             return;
-        Invariant.Check(through <= _retention.Durable(state.Applied) && !IsUnderWay);
+        Invariant.Check(through <= _retention.Durable(state.Applied) && !IsInstalling);
         context.Log.Release(through);
     }
 
@@ -65,11 +65,11 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
                 _installation.Handle(state);
                 break;
             case InstallBegunInput:
-                _installation.Begun();
+                _installation.OnInstallRecorded();
                 break;
             case MachineInstalledInput installed:
                 _retention.Checkpointed(installed.Durable.Index);
-                _installation.MachineHasIt();
+                _installation.OnMachineInstalled();
                 break;
             case StateOpenedInput opened:
                 HandleOpened(opened);

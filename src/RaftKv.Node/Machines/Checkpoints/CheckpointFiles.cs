@@ -52,7 +52,7 @@ internal sealed class CheckpointFiles
         try
         {
             using IStorageFile file = TemporaryFile.Create(Directory, WrittenName);
-            bytes = CheckpointWriter.Write(file, header, save);
+            bytes = CheckpointFileWriter.Write(file, header, save);
         }
         catch (StorageFullException)
         {
@@ -89,7 +89,7 @@ internal sealed class CheckpointFiles
     // Checks the bytes while it sends them. If they are damaged, the next snapshot is saved from memory again.
     private sealed class Snapshot(CheckpointFiles files, IStorageFile file, LogPosition position, long length) : IMachineSnapshot
     {
-        private long _checked;
+        private long _verifiedBytes;
         private uint _checksum;
 
         public LogPosition Position => position;
@@ -103,8 +103,8 @@ internal sealed class CheckpointFiles
             {
                 file.ReadExactly(offset, piece);
                 long end = Math.Min(offset + piece.Length, length - CheckpointHeader.ChecksumBytes);
-                if (end > _checked)
-                    (_checksum, _checked) = (Crc32C.Compute(_checksum, piece[(int)(_checked - offset)..(int)(end - offset)]), end);
+                if (end > _verifiedBytes)
+                    (_checksum, _verifiedBytes) = (Crc32C.Compute(_checksum, piece[(int)(_verifiedBytes - offset)..(int)(end - offset)]), end);
                 if (offset + piece.Length == length)
                     CheckpointReader.RequireChecksum(file, _checksum);
                 return piece.Length;

@@ -23,7 +23,7 @@ namespace RaftKv.Node.Transport;
 ///   21+n      1  length of the address
 ///   22+n      m  the sender's address in ASCII
 /// 22+n+m      8  the log formats that the sender's build supports (FormatsField)
-/// 30+n+m      k  the sender's process and the clusters of its directory (MemberStatement)
+/// 30+n+m      k  the sender's process and the clusters of its directory (MemberIdentityInfo)
 /// </code>
 /// Earlier builds end after the name, the address or the formats. Trailing bytes are ignored, so that later builds can append fields.
 /// </remarks>
@@ -55,12 +55,12 @@ internal sealed class Handshake
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 
     /// <summary>The sender's statement about its process and its directory, or null if its build sends none.</summary>
-    public MemberStatement? Statement { get; init; }
+    public MemberIdentityInfo? IdentityInfo { get; init; }
 
     public byte[] Encode()
     {
-        int statementAt = FixedBytes + ClusterId.Length + 1 + Address.Length + FormatsField.Bytes;
-        byte[] body = new byte[statementAt + MemberStatement.BytesOf(Statement)];
+        int identityOffset = FixedBytes + ClusterId.Length + 1 + Address.Length + FormatsField.Bytes;
+        byte[] body = new byte[identityOffset + MemberIdentityInfo.BytesOf(IdentityInfo)];
         BinaryPrimitives.WriteInt64LittleEndian(body, From.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), To.Value);
         body[16] = VersionMin;
@@ -73,7 +73,7 @@ internal sealed class Handshake
         rest[0] = (byte)Address.Length;
         Encoding.ASCII.GetBytes(Address, rest[1..]);
         FormatsField.Write(rest[(1 + Address.Length)..], Formats);
-        MemberStatement.Write(body.AsSpan(statementAt), Statement);
+        MemberIdentityInfo.Write(body.AsSpan(identityOffset), IdentityInfo);
         return body;
     }
 
@@ -86,18 +86,18 @@ internal sealed class Handshake
         long from = BinaryPrimitives.ReadInt64LittleEndian(bytes);
         long to = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8));
         int nameBytes = bytes[20];
-        bool isForAnybody = to == 0
+        bool isForAnyMember = to == 0
             && (ConnectionPurpose)bytes[19] is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator;
-        if (nameBytes > bytes.Length - FixedBytes || from < 1 || (to < 1 && !isForAnybody) || bytes[16] > bytes[17])
+        if (nameBytes > bytes.Length - FixedBytes || from < 1 || (to < 1 && !isForAnyMember) || bytes[16] > bytes[17])
             return null;
         ReadOnlySpan<byte> rest = bytes.AsSpan(FixedBytes + nameBytes);
         int addressBytes = rest.IsEmpty ? 0 : rest[0];
         if (addressBytes > 0 && addressBytes >= rest.Length)
             return null;
-        ReadOnlySpan<byte> formatsOn = rest.IsEmpty ? rest : rest[(1 + addressBytes)..];
-        if (FormatsField.Read(formatsOn) is not { } formats)
+        ReadOnlySpan<byte> tail = rest.IsEmpty ? rest : rest[(1 + addressBytes)..];
+        if (FormatsField.Read(tail) is not { } formats)
             return null;
-        if (!MemberStatement.TryRead(formatsOn.IsEmpty ? formatsOn : formatsOn[FormatsField.Bytes..], out MemberStatement? statement))
+        if (!MemberIdentityInfo.TryRead(tail.IsEmpty ? tail : tail[FormatsField.Bytes..], out MemberIdentityInfo? identityInfo))
             return null;
         return new Handshake
         {
@@ -110,7 +110,7 @@ internal sealed class Handshake
             Purpose = (ConnectionPurpose)bytes[19],
             Address = addressBytes == 0 ? "" : Encoding.ASCII.GetString(rest.Slice(1, addressBytes)),
             Formats = formats,
-            Statement = statement,
+            IdentityInfo = identityInfo,
         };
     }
 }

@@ -12,11 +12,11 @@ internal readonly record struct MemberHistory(long SinceSeconds, long Count, boo
     private const long RevisionRow = (1L << 62) + 1;
     private const long EntryRow = (1L << 62) + 2;
 
-    public GroupStatement ToRow() => new(new GroupId(IsRevision ? RevisionRow : EntryRow), SinceSeconds, Count);
+    public GroupIdentityInfo ToRow() => new(new GroupId(IsRevision ? RevisionRow : EntryRow), SinceSeconds, Count);
 
     /// <summary>Extracts the history from a statement. Returns null for earlier builds.</summary>
-    public static MemberHistory? Of(MemberStatement statement) =>
-        statement.Groups is [.., { Group.Value: RevisionRow or EntryRow } row]
-            ? new MemberHistory(row.Identity, row.Disk, row.Group.Value == RevisionRow)
+    public static MemberHistory? Of(MemberIdentityInfo identityInfo) =>
+        identityInfo.Groups is [.., { Group.Value: RevisionRow or EntryRow } row]
+            ? new MemberHistory(row.Identity, row.Incarnation, row.Group.Value == RevisionRow)
             : null;
 }

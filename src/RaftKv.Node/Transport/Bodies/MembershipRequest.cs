@@ -20,13 +20,13 @@ internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
     private const int FixedBytes = 26;
 
     /// <summary>Encodes the body.</summary>
-    /// <param name="isJudged">Whether the peer supports the leader's quorum and catch-up checks. If not, it is sent the plain change.</param>
-    public byte[] Encode(bool isJudged = true)
+    /// <param name="supportsChecks">Whether the peer supports the leader's quorum and catch-up checks. If not, it is sent the plain change.</param>
+    public byte[] Encode(bool supportsChecks = true)
     {
         string address = Change.Address ?? "";
         byte[] body = new byte[FixedBytes + address.Length];
         BinaryPrimitives.WriteInt64LittleEndian(body, Group.Value);
-        body[8] = isJudged ? Change.JudgedKind : (byte)Change.Kind;
+        body[8] = supportsChecks ? Change.CheckedWireKind : (byte)Change.Kind;
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(9), Change.Node.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(17), Change.Replaced.Value);
         body[25] = (byte)address.Length;

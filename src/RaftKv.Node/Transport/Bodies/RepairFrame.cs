@@ -12,8 +12,8 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 internal static class RepairFrame
 {
-    private const byte AskKind = 1;
-    private const byte AnswerKind = 2;
+    private const byte RequestKind = 1;
+    private const byte ResponseKind = 2;
     private const byte WaitKind = 3;
     private const int HeadBytes = 9;
     private const int HoleBytes = 32;
@@ -24,8 +24,8 @@ internal static class RepairFrame
         frames.Begin();
         (byte kind, LogHole? hole) = notice switch
         {
-            RepairAsk ask => (AskKind, ask.Hole),
-            RepairAnswer answer => (AnswerKind, answer.Hole),
+            RepairAsk request => (RequestKind, request.Hole),
+            RepairAnswer response => (ResponseKind, response.Hole),
             _ => (WaitKind, (LogHole?)null),
         };
         Span<byte> head = frames.GetSpan(HeadBytes + HoleBytes);
@@ -34,9 +34,9 @@ internal static class RepairFrame
         if (hole is { } missing)
             Write(head[HeadBytes..], missing);
         frames.Advance(HeadBytes + (hole is null ? 0 : HoleBytes));
-        if (notice is RepairAnswer answered)
+        if (notice is RepairAnswer repairResponse)
         {
-            foreach (Entry entry in answered.Entries.Span)
+            foreach (Entry entry in repairResponse.Entries.Span)
                 Add(frames, entry);
         }
         frames.End(FrameKind.Repair);
@@ -52,10 +52,10 @@ internal static class RepairFrame
         bytes = bytes[HeadBytes..];
         if (kind == WaitKind)
             return bytes.IsEmpty ? new RepairWait(group) : null;
-        if (kind is not (AskKind or AnswerKind) || bytes.Length < HoleBytes || ReadHole(bytes) is not { } hole)
+        if (kind is not (RequestKind or ResponseKind) || bytes.Length < HoleBytes || ReadHole(bytes) is not { } hole)
             return null;
         bytes = bytes[HoleBytes..];
-        if (kind == AskKind)
+        if (kind == RequestKind)
             return bytes.IsEmpty ? new RepairAsk(group, hole) : null;
         return TryReadEntries(bytes, out List<Entry> entries) ? new RepairAnswer(group, hole, entries.ToArray()) : null;
     }
@@ -84,8 +84,8 @@ internal static class RepairFrame
         long last = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
         if (first < 1 || last < first || PositionField.Read(bytes[16..]) is not { } anchor)
             return null;
-        bool isBehind = anchor.Index.Value >= last && anchor.Index.Value - last <= 1;
-        return isBehind ? new LogHole(new LogIndex(first), new LogIndex(last), anchor) : null;
+        bool isAnchorValid = anchor.Index.Value >= last && anchor.Index.Value - last <= 1;
+        return isAnchorValid ? new LogHole(new LogIndex(first), new LogIndex(last), anchor) : null;
     }
 
     private static bool TryReadEntries(ReadOnlySpan<byte> bytes, out List<Entry> entries)

@@ -18,13 +18,13 @@ internal static class CertificateChecks
         string.Concat(paths.OfType<string>().Select(path => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))));
 
     /// <summary>Describes a certificate and the trusted authorities, for the event of a reload.</summary>
-    public static string Summarize(X509Certificate2 own, X509Certificate2Collection? roots) =>
-        $"{own.Subject} is valid until {own.NotAfter.ToUniversalTime():u}"
+    public static string Summarize(X509Certificate2 certificate, X509Certificate2Collection? roots) =>
+        $"{certificate.Subject} is valid until {certificate.NotAfter.ToUniversalTime():u}"
         + (roots is null ? "" : $"; trusted: {string.Join("; ", roots.Select(static root => $"{root.Subject} ({root.Thumbprint})"))}");
 
     /// <summary>Reads a certificate, its key, and the intermediates that follow it in its file.</summary>
     /// <exception cref="CryptographicException">The files are not a certificate and its key.</exception>
-    public static (X509Certificate2 Own, X509Certificate2Collection Intermediates) ReadOwn(string certificatePath, string keyPath)
+    public static (X509Certificate2 Own, X509Certificate2Collection Intermediates) ReadWithKey(string certificatePath, string keyPath)
     {
         X509Certificate2Collection chain = [];
         chain.ImportFromPemFile(certificatePath);
@@ -35,7 +35,7 @@ internal static class CertificateChecks
         }
         try
         {
-            return (TlsKeys.Usable(X509Certificate2.CreateFromPemFile(certificatePath, keyPath)), [.. chain.Skip(1)]);
+            return (TlsKeys.EnsureUsable(X509Certificate2.CreateFromPemFile(certificatePath, keyPath)), [.. chain.Skip(1)]);
         }
         catch (Exception e) when (e is CryptographicException or ArgumentException)
         {
@@ -49,23 +49,23 @@ internal static class CertificateChecks
     /// <param name="trustedPath">The certificates that the server's must chain to, or null for the system's roots.</param>
     /// <param name="certificatePath">The client's certificate, or null for none.</param>
     /// <param name="keyPath">The certificate's key, or null if it is in the same file.</param>
-    /// <inheritdoc cref="ReadOwn"/>
+    /// <inheritdoc cref="ReadWithKey"/>
     public static SslClientAuthenticationOptions ForClient(string? trustedPath, string? certificatePath, string? keyPath)
     {
         SslClientAuthenticationOptions tls = new();
         if (certificatePath is not null)
         {
-            (X509Certificate2 own, X509Certificate2Collection intermediates) = ReadOwn(certificatePath, keyPath ?? certificatePath);
-            tls.ClientCertificateContext = SslStreamCertificateContext.Create(own, intermediates, offline: true);
+            (X509Certificate2 certificate, X509Certificate2Collection intermediates) = ReadWithKey(certificatePath, keyPath ?? certificatePath);
+            tls.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, intermediates, offline: true);
         }
         if (trustedPath is null)
             return tls;
-        tls.CertificateChainPolicy = Trusting(ReadRoots(trustedPath));
+        tls.CertificateChainPolicy = CreateTrustPolicy(ReadRoots(trustedPath));
         // A server that omits its intermediates may provide a URL for them in its certificate.
         tls.CertificateChainPolicy.DisableCertificateDownloads = false;
-        tls.RemoteCertificateValidationCallback = static (_, shown, chain, errors) =>
+        tls.RemoteCertificateValidationCallback = static (_, presented, chain, errors) =>
         {
-            string? reason = Distrust(shown, chain, errors)
+            string? reason = FindTrustError(presented, chain, errors)
                 ?? (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? "its certificate is for other host names" : null);
             return reason is null ? true : throw new AuthenticationException($"The server is not trusted: {reason}.");
         };
@@ -82,9 +82,9 @@ internal static class CertificateChecks
 
     /// <summary>
     /// Creates a policy that trusts only these certificates and downloads nothing. An intermediate among them is trusted only if the chain is checked
-    /// by <see cref="Distrust"/>.
+    /// by <see cref="FindTrustError"/>.
     /// </summary>
-    public static X509ChainPolicy Trusting(X509Certificate2Collection roots)
+    public static X509ChainPolicy CreateTrustPolicy(X509Certificate2Collection roots)
     {
         X509ChainPolicy policy = new()
         {
@@ -97,50 +97,50 @@ internal static class CertificateChecks
     }
 
     /// <summary>Returns why the peer's certificate is not trusted, or null if it is. Host names are not checked.</summary>
-    public static string? Distrust(X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
+    public static string? FindTrustError(X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
     {
-        if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable) || certificate is not X509Certificate2 shown)
+        if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable) || certificate is not X509Certificate2 presented)
             return "it presented no certificate";
         if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
             return null;
-        X509ChainStatusFlags found = chain is null ? X509ChainStatusFlags.PartialChain : Flaws(chain);
-        return found == X509ChainStatusFlags.NoError ? null : Describe(shown, found);
+        X509ChainStatusFlags flags = chain is null ? X509ChainStatusFlags.PartialChain : ChainErrors(chain);
+        return flags == X509ChainStatusFlags.NoError ? null : Describe(presented, flags);
     }
 
     // .NET trusts a chain only if it ends in a root, but users also configure an intermediate CA as trusted. Errors above the trusted certificate are
     // ignored.
-    private static X509ChainStatusFlags Flaws(X509Chain chain)
+    private static X509ChainStatusFlags ChainErrors(X509Chain chain)
     {
         const X509ChainStatusFlags NoRoot = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
-        X509ChainStatusFlags found = X509ChainStatusFlags.NoError;
+        X509ChainStatusFlags flags = X509ChainStatusFlags.NoError;
         for (int at = 0; at < chain.ChainElements.Count; at++)
         {
             X509ChainElement element = chain.ChainElements[at];
-            found |= All(element.ChainElementStatus);
+            flags |= CombineFlags(element.ChainElementStatus);
             if (!chain.ChainPolicy.CustomTrustStore.Any(trusted => trusted.RawDataMemory.Span.SequenceEqual(element.Certificate.RawDataMemory.Span)))
                 continue;
             // Also include the errors that are reported only for the chain as a whole.
-            X509ChainStatusFlags beyond = All(chain.ChainElements.Skip(at + 1).SelectMany(later => later.ChainElementStatus));
-            return (found | (All(chain.ChainStatus) & ~beyond)) & ~NoRoot;
+            X509ChainStatusFlags aboveAnchor = CombineFlags(chain.ChainElements.Skip(at + 1).SelectMany(later => later.ChainElementStatus));
+            return (flags | (CombineFlags(chain.ChainStatus) & ~aboveAnchor)) & ~NoRoot;
         }
-        return found | X509ChainStatusFlags.PartialChain;
+        return flags | X509ChainStatusFlags.PartialChain;
     }
 
-    private static X509ChainStatusFlags All(IEnumerable<X509ChainStatus> statuses) =>
-        statuses.Aggregate(X509ChainStatusFlags.NoError, static (all, one) => all | one.Status);
+    private static X509ChainStatusFlags CombineFlags(IEnumerable<X509ChainStatus> statuses) =>
+        statuses.Aggregate(X509ChainStatusFlags.NoError, static (all, status) => all | status.Status);
 
     // An invalid signature means that another root with the same name has issued the certificate.
-    private static string Describe(X509Certificate2 shown, X509ChainStatusFlags found)
+    private static string Describe(X509Certificate2 presented, X509ChainStatusFlags flags)
     {
         const X509ChainStatusFlags Untrusted = X509ChainStatusFlags.UntrustedRoot | X509ChainStatusFlags.PartialChain
             | X509ChainStatusFlags.NotSignatureValid;
-        if ((found & Untrusted) != 0)
+        if ((flags & Untrusted) != 0)
             return "its certificate does not lead to a trusted root";
-        if (found.HasFlag(X509ChainStatusFlags.NotTimeValid))
+        if (flags.HasFlag(X509ChainStatusFlags.NotTimeValid))
         {
             return "its certificate, or one in its chain, is not valid now; "
-                + $"its own is valid from {shown.NotBefore.ToUniversalTime():u} to {shown.NotAfter.ToUniversalTime():u}";
+                + $"its own is valid from {presented.NotBefore.ToUniversalTime():u} to {presented.NotAfter.ToUniversalTime():u}";
         }
-        return $"its certificate is invalid: {found}";
+        return $"its certificate is invalid: {flags}";
     }
 }

@@ -12,14 +12,14 @@ internal sealed class CertificateMonitor
     /// <summary>How often the owner calls <see cref="Check"/>.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    private readonly ConcurrentDictionary<Admission, Action<string>> _open = [];
+    private readonly ConcurrentDictionary<VerifiedChain, Action<string>> _open = [];
 
     /// <summary>Starts to monitor a connection.</summary>
-    /// <param name="admission">Why its peer was trusted.</param>
+    /// <param name="verified">Why its peer was trusted.</param>
     /// <param name="close">Closes the connection with a reason. It is called at most once, on any thread.</param>
-    public void Add(Admission admission, Action<string> close) => _open[admission] = close;
+    public void Add(VerifiedChain verified, Action<string> close) => _open[verified] = close;
 
-    public void Remove(Admission admission) => _open.TryRemove(admission, out _);
+    public void Remove(VerifiedChain verified) => _open.TryRemove(verified, out _);
 
     /// <summary>Closes the connections that the current settings no longer admit.</summary>
     /// <param name="accepting">The certificates that are trusted for incoming connections.</param>
@@ -27,28 +27,28 @@ internal sealed class CertificateMonitor
     /// <param name="policy">Knows the revoked certificates.</param>
     public void Check(X509Certificate2Collection accepting, X509Certificate2Collection dialing, TlsPolicy policy)
     {
-        Admission[] open = [.. _open.Keys];
-        foreach (Admission admission in open.Where(one => one.Anchor is { } anchor && !Contains(one.WasDialed ? dialing : accepting, anchor)))
-            Close(admission, "its certificate authority is no longer trusted");
+        VerifiedChain[] open = [.. _open.Keys];
+        foreach (VerifiedChain verified in open.Where(item => item.Anchor is { } anchor && !Contains(item.WasDialed ? dialing : accepting, anchor)))
+            Close(verified, "its certificate authority is no longer trusted");
         // This comes last, because it throws if the revocation list is unreadable.
-        foreach (string serial in policy.FindRevoked?.Invoke(open.SelectMany(static one => one.Serials).Distinct()) ?? [])
+        foreach (string serial in policy.FindRevoked?.Invoke(open.SelectMany(static item => item.Serials).Distinct()) ?? [])
         {
-            foreach (Admission admission in open.Where(one => one.Serials.Contains(serial)))
-                Close(admission, $"certificate serial {serial} revoked");
+            foreach (VerifiedChain verified in open.Where(item => item.Serials.Contains(serial)))
+                Close(verified, $"certificate serial {serial} revoked");
         }
     }
 
-    private void Close(Admission admission, string reason)
+    private void Close(VerifiedChain verified, string reason)
     {
-        if (_open.TryRemove(admission, out Action<string>? close))
+        if (_open.TryRemove(verified, out Action<string>? close))
             close(reason);
     }
 
     private static bool Contains(X509Certificate2Collection trusted, byte[] certificate) =>
-        trusted.Any(one => one.RawDataMemory.Span.SequenceEqual(certificate));
+        trusted.Any(item => item.RawDataMemory.Span.SequenceEqual(certificate));
 
     /// <summary>What the verification of one connection relied on. It copies from the chain, which is disposed of after the handshake.</summary>
-    internal sealed class Admission(X509Chain chain, bool wasDialed, bool needsAnchor)
+    internal sealed class VerifiedChain(X509Chain chain, bool wasDialed, bool needsAnchor)
     {
         public bool WasDialed => wasDialed;
 

@@ -20,9 +20,9 @@ public sealed class PemCertificateSource : ICertificateSource
     private readonly ILogger _logger;
     private readonly bool _acceptsUnnamed;
     private TransportCertificates _current;
-    private string _seen;
+    private string _fingerprint;
     private string? _failure;
-    private long _lookedAt;
+    private long _checkedAt;
 
     /// <summary>Reads the files.</summary>
     /// <param name="certificatePath">The member's certificate, optionally followed by intermediate certificates.</param>
@@ -37,21 +37,21 @@ public sealed class PemCertificateSource : ICertificateSource
         (_certificatePath, _keyPath, _rootsPath) = (certificatePath, keyPath, rootsPath);
         _time = time ?? TimeProvider.System;
         _logger = logger ?? NullLogger.Instance;
-        if ((SecretFile.Mistake("The certificate file", certificatePath) ?? SecretFile.Mistake("The key file", keyPath)
-            ?? SecretFile.Mistake("The file of trusted roots", rootsPath)) is { } mistake)
+        if ((SecretFile.FindError("The certificate file", certificatePath) ?? SecretFile.FindError("The key file", keyPath)
+            ?? SecretFile.FindError("The file of trusted roots", rootsPath)) is { } error)
         {
-            throw new RaftKvException(mistake, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+            throw new RaftKvException(error, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         }
         try
         {
-            _seen = Look();
+            _fingerprint = Fingerprint();
             _current = Read();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {
             throw new RaftKvException(Failure(e), WriteOutcome.NotApplied, null, e) { Error = RaftKvError.InvalidOptions };
         }
-        _lookedAt = _time.GetTimestamp();
+        _checkedAt = _time.GetTimestamp();
     }
 
     /// <summary>How long loaded certificates are used before the files are checked again.</summary>
@@ -65,7 +65,7 @@ public sealed class PemCertificateSource : ICertificateSource
         init
         {
             _acceptsUnnamed = value;
-            _current = Of(_current.Certificate, _current.Intermediates, _current.TrustedRoots);
+            _current = CreateCertificates(_current.Certificate, _current.Intermediates, _current.TrustedRoots);
         }
     }
 
@@ -74,15 +74,15 @@ public sealed class PemCertificateSource : ICertificateSource
     {
         lock (_lock)
         {
-            if (_time.GetElapsedTime(_lookedAt) < LookInterval)
+            if (_time.GetElapsedTime(_checkedAt) < LookInterval)
                 return _current;
-            _lookedAt = _time.GetTimestamp();
+            _checkedAt = _time.GetTimestamp();
             try
             {
-                string seen = Look();
-                if (seen != _seen)
+                string fingerprint = Fingerprint();
+                if (fingerprint != _fingerprint)
                 {
-                    (_current, _seen) = (Read(), seen);
+                    (_current, _fingerprint) = (Read(), fingerprint);
                     NodeLog.CertificatesReloaded(_logger, _certificatePath, CertificateChecks.Summarize(_current.Certificate, _current.TrustedRoots));
                 }
                 _failure = null;
@@ -97,17 +97,18 @@ public sealed class PemCertificateSource : ICertificateSource
         }
     }
 
-    private string Look() => CertificateChecks.Fingerprint(_certificatePath, _keyPath, _rootsPath);
+    private string Fingerprint() => CertificateChecks.Fingerprint(_certificatePath, _keyPath, _rootsPath);
 
     private TransportCertificates Read()
     {
-        (X509Certificate2 own, X509Certificate2Collection intermediates) = CertificateChecks.ReadOwn(_certificatePath, _keyPath);
-        return Of(own, intermediates, CertificateChecks.ReadRoots(_rootsPath));
+        (X509Certificate2 certificate, X509Certificate2Collection intermediates) = CertificateChecks.ReadWithKey(_certificatePath, _keyPath);
+        return CreateCertificates(certificate, intermediates, CertificateChecks.ReadRoots(_rootsPath));
     }
 
-    private TransportCertificates Of(X509Certificate2 certificate, X509Certificate2Collection intermediates, X509Certificate2Collection roots) =>
+    private TransportCertificates CreateCertificates(
+        X509Certificate2 certificate, X509Certificate2Collection intermediates, X509Certificate2Collection roots) =>
         new() { Certificate = certificate, Intermediates = intermediates, TrustedRoots = roots, AcceptsUnnamed = _acceptsUnnamed };
 
-    private string Failure(Exception met) =>
-        $"The certificates in {_certificatePath}, {_keyPath} and {_rootsPath} cannot be used: {met.Message}";
+    private string Failure(Exception error) =>
+        $"The certificates in {_certificatePath}, {_keyPath} and {_rootsPath} cannot be used: {error.Message}";
 }

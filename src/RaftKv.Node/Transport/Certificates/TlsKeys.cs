@@ -19,7 +19,7 @@ internal static class TlsKeys
 
     /// <summary>The certificate itself if TLS can use its key, otherwise a copy. The caller must not dispose of the copy.</summary>
     /// <exception cref="CryptographicException">The key cannot be exported, or no key store accepts it.</exception>
-    public static X509Certificate2 Usable(X509Certificate2 certificate)
+    public static X509Certificate2 EnsureUsable(X509Certificate2 certificate)
     {
         if (!OperatingSystem.IsWindows() || !HasEphemeralKey(certificate))
             return certificate;
@@ -34,18 +34,19 @@ internal static class TlsKeys
         {
             return load(exported, X509KeyStorageFlags.UserKeySet);
         }
-        catch (CryptographicException forUser)
+        catch (CryptographicException userError)
         {
             try
             {
                 return load(exported, X509KeyStorageFlags.MachineKeySet);
             }
-            catch (CryptographicException forMachine)
+            catch (CryptographicException machineError)
             {
                 throw new CryptographicException(
-                    $"Windows accepts the key of {certificate.Subject} neither in the user's key store ({forUser.Message}) nor in the machine's "
-                    + $"({forMachine.Message}). Load the user profile: WEBSITE_LOAD_USER_PROFILE=1 on App Service, or \"Load User Profile\" in IIS.",
-                    forMachine);
+                    $"Windows accepts the key of {certificate.Subject} neither in the user's key store ({userError.Message}) nor in the machine's "
+                    + $"({machineError.Message}). Load the user profile: WEBSITE_LOAD_USER_PROFILE=1 on App Service, "
+                    + "or \"Load User Profile\" in IIS.",
+                    machineError);
             }
         }
         finally

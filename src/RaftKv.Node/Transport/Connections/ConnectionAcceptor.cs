@@ -10,16 +10,16 @@ namespace RaftKv.Node.Transport;
 /// the node.
 /// </summary>
 internal sealed class ConnectionAcceptor(
-    TcpTransportOptions options, WorkerPool threads, ITransportReceiver receiver, IConnectionServer server, DuplicateMemberCheck twins,
+    TcpTransportOptions options, WorkerPool threads, ITransportReceiver receiver, IConnectionServer server, DuplicateMemberCheck duplicateCheck,
     Func<NodeId, bool> isPeer)
 {
     /// <summary>How many connections may wait to be accepted.</summary>
     public const int Backlog = 512;
 
-    private const string Removed = "it is no longer a member";
+    private const string RemovedReason = "it is no longer a member";
 
     private static readonly TimeSpan AcceptPause = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.5);
 
     private readonly WireFormat _handshake = WireFormat.OfHandshake(options.ClusterId);
     private readonly TlsHandshake _tls = new(options);
@@ -28,11 +28,11 @@ internal sealed class ConnectionAcceptor(
 
     // Connections that have not completed the handshake, oldest first. Beyond HalfOpenMax the oldest is closed, so a flood of them cannot keep a
     // member out.
-    private readonly LinkedList<Connection> _halfOpen = [];
+    private readonly LinkedList<PeerConnection> _halfOpen = [];
 
     // A peer's new message connection closes its old one, which would otherwise stay open forever after the peer's machine has crashed. The snapshot
     // server limits the number of snapshot connections.
-    private readonly List<(NodeId Peer, ConnectionPurpose Purpose, Connection Connection)> _established = [];
+    private readonly List<(NodeId Peer, ConnectionPurpose Purpose, PeerConnection Connection)> _established = [];
 
     /// <summary>Accepts connections until the transport stops. Each connection gets a thread.</summary>
     public void Run(CancellationToken stopping)
@@ -43,13 +43,13 @@ internal sealed class ConnectionAcceptor(
             {
                 if (options.Connections is { } provider)
                 {
-                    Connection given = ProvidedConnections.Accept(provider, stopping);
-                    Admit(given, given.Own ?? new IPEndPoint(IPAddress.Any, 0), stopping);
+                    PeerConnection provided = ProvidedConnections.Accept(provider, stopping);
+                    Admit(provided, provided.LocalAddress ?? new IPEndPoint(IPAddress.Any, 0), stopping);
                     continue;
                 }
                 // Closing a socket does not interrupt an accept on every system, so wait with a timeout.
                 List<Socket> ready = [.. options.Listeners];
-                Socket.Select(ready, null, null, LookInterval);
+                Socket.Select(ready, null, null, PollInterval);
                 foreach (Socket listener in ready)
                     Accept(listener, stopping);
             }
@@ -66,16 +66,16 @@ internal sealed class ConnectionAcceptor(
     }
 
     /// <summary>Closes the connections of nodes that are no longer peers, or that turn out to belong to another cluster.</summary>
-    public void CloseStrangers()
+    public void CloseNonPeers()
     {
         lock (_lock)
         {
-            foreach ((NodeId peer, _, Connection connection) in _established)
+            foreach ((NodeId peer, _, PeerConnection connection) in _established)
             {
                 if (!isPeer(peer))
-                    connection.Close(Removed);
-                else if (options.Register?.Judge(peer, connection.PeerStatement) is { } foreign)
-                    connection.Close(foreign);
+                    connection.Close(RemovedReason);
+                else if (options.Register?.FindClusterMismatch(peer, connection.PeerIdentity) is { } mismatch)
+                    connection.Close(mismatch);
             }
         }
     }
@@ -84,13 +84,13 @@ internal sealed class ConnectionAcceptor(
     /// Called when a peer is reachable again. If its build has no keepalive, its own connection may wait minutes for the kernel's next
     /// retransmission. Closing that connection makes the peer reconnect now.
     /// </summary>
-    public void CloseSilent(NodeId peer)
+    public void CloseIdle(NodeId peer)
     {
         lock (_lock)
         {
-            foreach ((NodeId from, ConnectionPurpose purpose, Connection connection) in _established)
+            foreach ((NodeId from, ConnectionPurpose purpose, PeerConnection connection) in _established)
             {
-                if (from == peer && purpose == ConnectionPurpose.Messages && connection.Silence >= options.SilenceTimeout / 2)
+                if (from == peer && purpose == ConnectionPurpose.Messages && connection.IdleTime >= options.SilenceTimeout / 2)
                     connection.Close("it was idle while the member was unreachable");
             }
         }
@@ -102,7 +102,7 @@ internal sealed class ConnectionAcceptor(
         try
         {
             socket = listener.Accept();
-            Admit(Connection.Over(socket, options.Port), listener.LocalEndPoint!, stopping);
+            Admit(PeerConnection.FromSocket(socket, options.Port), listener.LocalEndPoint!, stopping);
         }
         catch (ArgumentException e) when (e.ParamName == "socketAddress")
         {
@@ -117,22 +117,22 @@ internal sealed class ConnectionAcceptor(
     }
 
     // Counts the connection as half open before it gets a thread. Otherwise a flood could use any number of descriptors while the threads start.
-    private void Admit(Connection connection, EndPoint listener, CancellationToken stopping)
+    private void Admit(PeerConnection connection, EndPoint listener, CancellationToken stopping)
     {
-        LinkedListNode<Connection> place = AddHalfOpen(connection);
-        threads.Add(() => Serve(place, listener, stopping));
+        LinkedListNode<PeerConnection> entry = AddHalfOpen(connection);
+        threads.Add(() => Serve(entry, listener, stopping));
     }
 
-    private void Serve(LinkedListNode<Connection> place, EndPoint listener, CancellationToken stopping)
+    private void Serve(LinkedListNode<PeerConnection> entry, EndPoint listener, CancellationToken stopping)
     {
-        Connection connection = place.Value;
+        PeerConnection connection = entry.Value;
         string remote = connection.Remote?.ToString() ?? "an unknown address";
         string refused;
         try
         {
             using CancellationTokenRegistration end =
-                stopping.UnsafeRegister(static ended => ((Connection)ended!).Close("this member is stopping"), connection);
-            refused = Serve(connection, ReadHello(place, listener), remote, stopping);
+                stopping.UnsafeRegister(static state => ((PeerConnection)state!).Close("this member is stopping"), connection);
+            refused = Serve(connection, ReadHello(entry, listener), remote, stopping);
         }
         catch (Exception e)
         {
@@ -153,32 +153,32 @@ internal sealed class ConnectionAcceptor(
     }
 
     // A refused connection counts as half open while it lingers, so that the number of refused connections is bounded too.
-    private void Close(Connection connection)
+    private void Close(PeerConnection connection)
     {
         if (connection.HasRefused)
         {
-            LinkedListNode<Connection> place = AddHalfOpen(connection);
+            LinkedListNode<PeerConnection> entry = AddHalfOpen(connection);
             connection.Linger();
-            RemoveHalfOpen(place);
+            RemoveHalfOpen(entry);
         }
 
         connection.Dispose();
     }
 
     // Returns why the connection was rejected, or an empty string if it ended normally.
-    private string Serve(Connection connection, (Handshake?, Refusal?) heard, string remote, CancellationToken stopping)
+    private string Serve(PeerConnection connection, (Handshake?, Refusal?) received, string remote, CancellationToken stopping)
     {
-        (Handshake? hello, Refusal? refused) = heard;
+        (Handshake? hello, Refusal? refused) = received;
         if (connection.HasPlainProof && hello?.Purpose != ConnectionPurpose.Operator)
-            options.LegacyProofPolicy.EarlierMemberSeen();
-        string? misnamed = hello is null
+            options.LegacyProofPolicy.LegacyMemberSeen();
+        string? nameError = hello is null
             ? null
-            : TlsHandshake.JudgeNames(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
-        refused ??= Refusal.Of(misnamed) ?? HelloReader.Judge(hello!, options, isPeer);
-        refused ??= twins.Judge(hello!, remote, stopping);
+            : TlsHandshake.ValidateNames(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
+        refused ??= Refusal.Of(nameError) ?? HelloReader.Validate(hello!, options, isPeer);
+        refused ??= duplicateCheck.Check(hello!, remote, stopping);
         if (connection.CanSend)
-            Answer(connection, hello, refused);
-        if (hello is not null && misnamed is null && HelloReader.KnocksFrom(hello, options, isPeer) is { } address)
+            Respond(connection, hello, refused);
+        if (hello is not null && nameError is null && HelloReader.AddressOfUnknownPeer(hello, options, isPeer) is { } address)
             receiver.Knocked(hello.From, address);
         // With Peers, a joining replica is normally rejected at first, so that is not logged. If it stays rejected, it logs that itself.
         if (refused is not null)
@@ -186,7 +186,7 @@ internal sealed class ConnectionAcceptor(
         NodeId peer = hello!.From;
         if (hello.Purpose == ConnectionPurpose.Presence)
         {
-            twins.Listen(connection, hello);
+            duplicateCheck.AwaitDuplicateReport(connection, hello);
             return "";
         }
         // These dialers may not be members, so their connections are not tracked as established.
@@ -204,13 +204,13 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    private (Handshake? Hello, Refusal? Refused) ReadHello(LinkedListNode<Connection> place, EndPoint listener)
+    private (Handshake? Hello, Refusal? Refused) ReadHello(LinkedListNode<PeerConnection> entry, EndPoint listener)
     {
-        Connection connection = place.Value;
+        PeerConnection connection = entry.Value;
         try
         {
-            using Deadline patience = new(options.Clock, connection, options.HandshakeTimeout, "it did not complete the handshake in time");
-            patience.Start();
+            using ConnectionDeadline deadline = new(options.Clock, connection, options.HandshakeTimeout, "it did not complete the handshake in time");
+            deadline.Start();
             if (_tls.Accept(connection, listener) is { } insecure)
                 return (null, insecure);
             if (_secret.Accept(connection) is { } refused)
@@ -219,27 +219,27 @@ internal sealed class ConnectionAcceptor(
         }
         finally
         {
-            RemoveHalfOpen(place);
+            RemoveHalfOpen(entry);
         }
     }
 
-    private void RemoveHalfOpen(LinkedListNode<Connection> place)
+    private void RemoveHalfOpen(LinkedListNode<PeerConnection> entry)
     {
         lock (_lock)
         {
-            if (place.List is not null)
-                _halfOpen.Remove(place);
+            if (entry.List is not null)
+                _halfOpen.Remove(entry);
         }
     }
 
-    private void Answer(Connection connection, Handshake? hello, Refusal? refused)
+    private void Respond(PeerConnection connection, Handshake? hello, Refusal? refused)
     {
         // Respond in the other cluster's frame format, so that the dialer can read it. An empty member of that cluster then does not bootstrap,
         // because this member may be that cluster's survivor, recovered under a new name.
-        if (refused?.Code == RefusalCode.WrongCluster && options.Register?.Holding is { } holding
-            && HelloReader.FormatOfForeignPeer(connection, _handshake, options.Self) is { } theirs)
+        if (refused?.Code == RefusalCode.WrongCluster && options.Register?.ExistingClusterNotice is { } clusterNotice
+            && HelloReader.FormatOfForeignPeer(connection, _handshake, options.Self) is { } peerFormat)
         {
-            Refusal.Send(connection, theirs, $"{refused.Text}: {holding}", RefusalCode.HasCluster);
+            Refusal.Send(connection, peerFormat, $"{refused.Text}: {clusterNotice}", RefusalCode.HasCluster);
             return;
         }
         if (refused is not null)
@@ -247,18 +247,18 @@ internal sealed class ConnectionAcceptor(
             Refusal.Send(connection, _handshake, refused.Text, refused.Code);
             return;
         }
-        Welcome welcome = new(
+        HandshakeResponse welcome = new(
             Math.Min(hello!.VersionMax, WireFormat.VersionMax), (byte)(hello.Features & options.Features), options.Formats,
-            options.Register?.StatementTo(hello.From));
-        connection.PeerStatement = hello.Statement;
+            options.Register?.IdentityInfoFor(hello.From));
+        connection.PeerIdentity = hello.IdentityInfo;
         connection.PeerHasLeaseReads = (hello.Features & WireFormat.LeaseReads) != 0;
         connection.Format = _handshake with { Version = welcome.Version, Features = welcome.Features };
-        FrameBuffer answer = new(_handshake);
-        answer.Add(FrameKind.Welcome, welcome.Encode());
-        connection.Send(answer.Written.Span);
+        FrameBuffer response = new(_handshake);
+        response.Add(FrameKind.Welcome, welcome.Encode());
+        connection.Send(response.Written.Span);
     }
 
-    private LinkedListNode<Connection> AddHalfOpen(Connection connection)
+    private LinkedListNode<PeerConnection> AddHalfOpen(PeerConnection connection)
     {
         lock (_lock)
         {
@@ -271,11 +271,11 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    private void Establish(NodeId peer, ConnectionPurpose purpose, Connection connection)
+    private void Establish(NodeId peer, ConnectionPurpose purpose, PeerConnection connection)
     {
         lock (_lock)
         {
-            foreach ((NodeId Peer, ConnectionPurpose Purpose, Connection Connection) other in _established)
+            foreach ((NodeId Peer, ConnectionPurpose Purpose, PeerConnection Connection) other in _established)
             {
                 if (other.Peer == peer && other.Purpose == purpose && purpose == ConnectionPurpose.Messages)
                     other.Connection.Close("it reconnected");
@@ -283,7 +283,7 @@ internal sealed class ConnectionAcceptor(
             _established.Add((peer, purpose, connection));
             // The peer may have been removed since it was checked.
             if (!isPeer(peer))
-                connection.Close(Removed);
+                connection.Close(RemovedReason);
         }
     }
 }

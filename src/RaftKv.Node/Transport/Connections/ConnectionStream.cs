@@ -18,13 +18,13 @@ internal abstract class ConnectionStream : Stream
     public string? Failure { get; protected set; }
 
     /// <summary>How long the reader has waited since bytes last arrived. Time in which this process was paused is not included.</summary>
-    public TimeSpan Silence => Volatile.Read(ref _emptyWaits) * WaitMax;
+    public TimeSpan IdleTime => Volatile.Read(ref _emptyWaits) * WaitMax;
 
     /// <summary>Called by the reader after each wait, whether bytes came or not.</summary>
-    public Action? Waited { get; set; }
+    public Action? AfterWait { get; set; }
 
     /// <summary>Whether <see cref="Write(ReadOnlySpan{byte})"/> buffers what cannot be sent immediately, until <see cref="Flush"/>.</summary>
-    public bool KeepsUnsent { get; set; }
+    public bool BuffersUnsent { get; set; }
 
     public bool HasUnsent => _unsent is { WrittenCount: > 0 };
 
@@ -39,7 +39,7 @@ internal abstract class ConnectionStream : Stream
     public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
 
     /// <summary>Waits for bytes without consuming them. Returns 0 if the peer closes first.</summary>
-    public int Peek(Span<byte> room) => Receive(room, peeks: true);
+    public int Peek(Span<byte> buffer) => Receive(buffer, peeks: true);
 
     public override int Read(Span<byte> buffer) => buffer.IsEmpty ? 0 : Receive(buffer, peeks: false);
 
@@ -49,7 +49,7 @@ internal abstract class ConnectionStream : Stream
     public abstract int TrySend(ReadOnlySpan<byte> bytes);
 
     /// <summary>Enables TCP keepalive, if the stream is a socket.</summary>
-    public virtual void ProbeByKernel(TimeSpan silenceMax)
+    public virtual void EnableTcpKeepalive(TimeSpan idleTimeout)
     {
     }
 
@@ -59,11 +59,11 @@ internal abstract class ConnectionStream : Stream
     }
 
     /// <summary>Aborts the connection and wakes any blocked call. Thread-safe and idempotent.</summary>
-    public abstract void Break();
+    public abstract void Abort();
 
     public override void Write(ReadOnlySpan<byte> buffer)
     {
-        if (!KeepsUnsent)
+        if (!BuffersUnsent)
         {
             Flush();
             SendAll(buffer);
@@ -78,7 +78,7 @@ internal abstract class ConnectionStream : Stream
 
     public override void Flush()
     {
-        if (KeepsUnsent || !HasUnsent)
+        if (BuffersUnsent || !HasUnsent)
             return;
         SendAll(_unsent!.WrittenSpan);
         _unsent.ResetWrittenCount();
@@ -92,7 +92,7 @@ internal abstract class ConnectionStream : Stream
     protected abstract void WaitToSend();
 
     /// <summary>Waits for bytes for at most <see cref="WaitMax"/>. Returns null on a timeout, and 0 if the peer has closed.</summary>
-    protected abstract int? TryReceive(Span<byte> room, bool peeks);
+    protected abstract int? TryReceive(Span<byte> buffer, bool peeks);
 
     private void SendAll(ReadOnlySpan<byte> bytes)
     {
@@ -105,17 +105,17 @@ internal abstract class ConnectionStream : Stream
         }
     }
 
-    private int Receive(Span<byte> room, bool peeks)
+    private int Receive(Span<byte> buffer, bool peeks)
     {
         while (true)
         {
-            int? count = TryReceive(room, peeks);
+            int? count = TryReceive(buffer, peeks);
             Volatile.Write(ref _emptyWaits, count is null ? _emptyWaits + 1 : 0);
             if (count == 0)
                 return 0;
-            Waited?.Invoke();
-            if (count is { } came)
-                return came;
+            AfterWait?.Invoke();
+            if (count is { } received)
+                return received;
         }
     }
 }

@@ -9,10 +9,10 @@ namespace RaftKv.Node.Transport;
 /// <param name="ownAddress">Returns this member's address, or an empty string while it is unknown.</param>
 internal sealed class Connector(TcpTransportOptions options, Func<string> ownAddress)
 {
-    private const string Silent = "it did not respond in time";
+    private const string TimeoutReason = "it did not respond in time";
 
     private readonly WireFormat _handshake = WireFormat.OfHandshake(options.ClusterId);
-    private readonly Dialer _dialer = new();
+    private readonly SocketDialer _dialer = new();
     private readonly TlsHandshake _tls = new(options);
     private readonly SecretHandshake _secret = new(options);
 
@@ -22,30 +22,30 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
     /// <param name="address">The address to dial.</param>
     /// <param name="purpose">The purpose of the connection.</param>
     /// <param name="token">Cancels the attempt.</param>
-    /// <param name="about">An address to send in the hello instead of this member's, for the duplicate check.</param>
-    public (Connection? Connection, string Reason) Connect(
-        NodeId peer, EndPoint address, ConnectionPurpose purpose, CancellationToken token, string? about = null)
+    /// <param name="claimedAddress">An address to send in the hello instead of this member's, for the duplicate check.</param>
+    public (PeerConnection? Connection, string Reason) Connect(
+        NodeId peer, EndPoint address, ConnectionPurpose purpose, CancellationToken token, string? claimedAddress = null)
     {
-        (Connection? connection, Refusal? refusal) = TryConnect(peer, address, purpose, token, about);
+        (PeerConnection? connection, Refusal? refusal) = TryConnect(peer, address, purpose, token, claimedAddress);
         return (connection, refusal?.Text ?? "");
     }
 
     /// <summary>As <see cref="Connect"/>, for a caller that acts on the kind of failure.</summary>
-    public (Connection? Connection, Refusal? Refusal) TryConnect(
-        NodeId peer, EndPoint address, ConnectionPurpose purpose, CancellationToken token, string? about = null)
+    public (PeerConnection? Connection, Refusal? Refusal) TryConnect(
+        NodeId peer, EndPoint address, ConnectionPurpose purpose, CancellationToken token, string? claimedAddress = null)
     {
-        Greeting greeting = new(peer, purpose, about);
+        HandshakeSettings settings = new(peer, purpose, claimedAddress);
 
         // Retry once with TLS and once with the previous secret, if the refusal calls for it. No response can turn TLS off.
         while (true)
         {
-            _secret.Prepare(greeting.UsesPreviousSecret);
-            (Connection? connection, Refusal? refusal) = Attempt(address, greeting, token);
-            NoteResponseDue(greeting, refusal?.Code is RefusalCode.NoResponse or RefusalCode.ProofWithheld);
-            if (refusal?.Code == RefusalCode.TlsRequired && _tls.IsPossible && !greeting.UsesTls)
-                greeting = greeting with { UsesTls = true };
-            else if (refusal?.Code == RefusalCode.WrongSecret && _secret.HasPrevious && !greeting.UsesPreviousSecret)
-                greeting = greeting with { UsesPreviousSecret = true };
+            _secret.Prepare(settings.UsesPreviousSecret);
+            (PeerConnection? connection, Refusal? refusal) = Attempt(address, settings, token);
+            SetResponseDue(settings, refusal?.Code is RefusalCode.NoResponse or RefusalCode.ProofWithheld);
+            if (refusal?.Code == RefusalCode.TlsRequired && _tls.IsPossible && !settings.UsesTls)
+                settings = settings with { UsesTls = true };
+            else if (refusal?.Code == RefusalCode.WrongSecret && _secret.HasPrevious && !settings.UsesPreviousSecret)
+                settings = settings with { UsesPreviousSecret = true };
             else
                 return (connection, refusal);
         }
@@ -53,13 +53,13 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
 
     /// <summary>Whether a live process is at an address: it responds to a hello in time, even if with a refusal.</summary>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
-    public bool IsAnswering(NodeId peer, EndPoint address, CancellationToken token)
+    public bool IsResponding(NodeId peer, EndPoint address, CancellationToken token)
     {
-        using CancellationTokenSource patience = new(options.SilenceTimeout, options.Clock);
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, token);
+        using CancellationTokenSource timeout = new(options.SilenceTimeout, options.Clock);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
         try
         {
-            (Connection? connection, Refusal? refusal) = TryConnect(peer, address, ConnectionPurpose.Presence, either.Token);
+            (PeerConnection? connection, Refusal? refusal) = TryConnect(peer, address, ConnectionPurpose.Presence, linked.Token);
             connection?.Dispose();
             return connection is not null || refusal!.IsRemote;
         }
@@ -69,25 +69,26 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         }
     }
 
-    private (Connection? Connection, Refusal? Refusal) Attempt(EndPoint address, Greeting greeting, CancellationToken token)
+    private (PeerConnection? Connection, Refusal? Refusal) Attempt(EndPoint address, HandshakeSettings settings, CancellationToken token)
     {
-        Connection? connection = null;
+        PeerConnection? connection = null;
         bool isAccepted = false;
         CancellationToken timeout = default;
         try
         {
             // The timeout is for the peer. With a small CPU limit, this process's own initialization could use it up.
-            if (greeting.UsesTls || _tls.IsRequiredTo(address))
+            if (settings.UsesTls || _tls.IsRequiredTo(address))
                 SecretTls.Prepare();
             using CancellationTokenSource timer = new(options.HandshakeTimeout, options.Clock);
             timeout = timer.Token;
-            using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(timeout, token);
-            (connection, EndPoint dialed) = Dial(address, NoteAccepted, either.Token);
-            NoteAccepted();
-            using CancellationTokenRegistration end = either.Token.UnsafeRegister(static late => ((Connection)late!).Close(Silent), connection);
-            Refusal? refused = Secure(connection, dialed, greeting)
-                ?? _secret.Connect(connection, greeting.Purpose, greeting.UsesPreviousSecret)
-                ?? Introduce(connection, greeting.Peer, greeting.Purpose, greeting.About);
+            using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout, token);
+            (connection, EndPoint dialed) = Dial(address, OnAccepted, linked.Token);
+            OnAccepted();
+            using CancellationTokenRegistration end = linked.Token.UnsafeRegister(
+                static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
+            Refusal? refused = Secure(connection, dialed, settings)
+                ?? _secret.Connect(connection, settings.Purpose, settings.UsesPreviousSecret)
+                ?? ExchangeHello(connection, settings.Peer, settings.Purpose, settings.ClaimedAddress);
             if (refused is not null)
             {
                 if (connection.HasRefused)
@@ -96,11 +97,11 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
                 return (null, refused);
             }
             // Request connections get twice the timeout, so that one lost keepalive probe does not break them.
-            if (greeting.Purpose != ConnectionPurpose.Messages)
-                connection.ProbeByKernel(2 * options.SilenceTimeout);
+            if (settings.Purpose != ConnectionPurpose.Messages)
+                connection.EnableTcpKeepalive(2 * options.SilenceTimeout);
             if (connection.HasPlainProof)
-                options.LegacyProofPolicy.EarlierMemberSeen();
-            else if (greeting.Purpose == ConnectionPurpose.Messages)
+                options.LegacyProofPolicy.LegacyMemberSeen();
+            else if (settings.Purpose == ConnectionPurpose.Messages)
                 options.LegacyProofPolicy.CurrentMemberSeen();
             return (connection, null);
         }
@@ -109,35 +110,35 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             // Any exception, even an unsupported address family, fails only this attempt and not the caller's retry loop.
             connection?.Dispose();
             token.ThrowIfCancellationRequested();
-            string reason = connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message);
-            bool isLate = isAccepted && timeout.IsCancellationRequested;
-            return (null, new Refusal(reason, isLate ? RefusalCode.NoResponse : RefusalCode.Other)
+            string reason = connection?.CloseReason ?? (e is OperationCanceledException ? TimeoutReason : e.GetBaseException().Message);
+            bool hasTimedOut = isAccepted && timeout.IsCancellationRequested;
+            return (null, new Refusal(reason, hasTimedOut ? RefusalCode.NoResponse : RefusalCode.Other)
             {
                 IsPortClosed = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused },
             });
         }
 
-        void NoteAccepted() => NoteResponseDue(greeting, isAccepted = true);
+        void OnAccepted() => SetResponseDue(settings, isAccepted = true);
     }
 
-    private void NoteResponseDue(Greeting greeting, bool isDue)
+    private void SetResponseDue(HandshakeSettings settings, bool isDue)
     {
-        if (greeting.Purpose == ConnectionPurpose.Messages)
-            options.Register?.SetResponseDue(greeting.Peer, isDue);
+        if (settings.Purpose == ConnectionPurpose.Messages)
+            options.Register?.SetResponseDue(settings.Peer, isDue);
     }
 
-    private (Connection Connection, EndPoint Dialed) Dial(EndPoint address, Action accepted, CancellationToken token)
+    private (PeerConnection Connection, EndPoint Dialed) Dial(EndPoint address, Action accepted, CancellationToken token)
     {
         if (options.Connections is { } provider)
             return (ProvidedConnections.Dial(provider, address, accepted, token), address);
         EndPoint[] addresses = [address, .. options.AlternativeAddresses?.Invoke(address) ?? []];
         (Socket socket, EndPoint dialed) = _dialer.Dial([.. addresses.Distinct()], token);
-        return (Connection.Over(socket, options.Port), dialed);
+        return (PeerConnection.FromSocket(socket, options.Port), dialed);
     }
 
-    private Refusal? Secure(Connection connection, EndPoint dialed, Greeting greeting)
+    private Refusal? Secure(PeerConnection connection, EndPoint dialed, HandshakeSettings settings)
     {
-        if (!(greeting.UsesTls || _tls.IsRequiredTo(dialed)) || _tls.Connect(connection, greeting.Peer, dialed) is not { } refused)
+        if (!(settings.UsesTls || _tls.IsRequiredTo(dialed)) || _tls.Connect(connection, settings.Peer, dialed) is not { } refused)
             return null;
         if (connection.HasTls)
             Refusal.Send(connection, _handshake, refused.Text);
@@ -145,7 +146,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
     }
 
     // Returns null if the peer accepted the hello.
-    private Refusal? Introduce(Connection connection, NodeId peer, ConnectionPurpose purpose, string? about)
+    private Refusal? ExchangeHello(PeerConnection connection, NodeId peer, ConnectionPurpose purpose, string? claimedAddress)
     {
         FrameBuffer hello = new(_handshake);
         hello.Add(FrameKind.Hello, new Handshake
@@ -155,9 +156,9 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             To = peer,
             Purpose = purpose,
             Features = (byte)(options.Features | (options.LeaseReads ? WireFormat.LeaseReads : 0)),
-            Address = about ?? ownAddress(),
+            Address = claimedAddress ?? ownAddress(),
             Formats = options.Formats,
-            Statement = options.Register?.StatementTo(peer),
+            IdentityInfo = options.Register?.IdentityInfoFor(peer),
         }.Encode());
         connection.Send(hello.Written.Span);
         FrameStatus status = FrameReader.Read(connection, _handshake, Handshake.BytesMax, out FrameKind kind, out byte[] body);
@@ -167,14 +168,14 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
                 Refusal refusal = Refusal.Receive(connection, _handshake, body, options.Self, peer);
                 if (refusal.Code == RefusalCode.DuplicateMember)
                     options.Register?.ReportDuplicate($"member {peer} at {connection.Remote} is connected to the other one");
-                options.Register?.Answered(peer, statement: null, holdsCluster: refusal.Code == RefusalCode.HasCluster);
+                options.Register?.RecordResponse(peer, identityInfo: null, hasCluster: refusal.Code == RefusalCode.HasCluster);
                 return refusal;
-            case (FrameStatus.Done, FrameKind.Welcome) when Welcome.Decode(body) is { } welcome:
+            case (FrameStatus.Done, FrameKind.Welcome) when HandshakeResponse.Decode(body) is { } welcome:
                 connection.Format = _handshake with { Version = welcome.Version, Features = welcome.Features };
                 connection.PeerFormats = welcome.Formats;
-                connection.PeerStatement = welcome.Statement;
-                options.Register?.Answered(peer, welcome.Statement, holdsCluster: false);
-                return peer == NodeId.None ? null : Refusal.Of(options.Register?.Judge(peer, welcome.Statement));
+                connection.PeerIdentity = welcome.IdentityInfo;
+                options.Register?.RecordResponse(peer, welcome.IdentityInfo, hasCluster: false);
+                return peer == NodeId.None ? null : Refusal.Of(options.Register?.FindClusterMismatch(peer, welcome.IdentityInfo));
             case (FrameStatus.Done, _):
                 return new Refusal("it sent an unexpected response to the handshake");
             default:
@@ -182,6 +183,6 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         }
     }
 
-    private readonly record struct Greeting(
-        NodeId Peer, ConnectionPurpose Purpose, string? About, bool UsesTls = false, bool UsesPreviousSecret = false);
+    private readonly record struct HandshakeSettings(
+        NodeId Peer, ConnectionPurpose Purpose, string? ClaimedAddress, bool UsesTls = false, bool UsesPreviousSecret = false);
 }

@@ -9,47 +9,48 @@ namespace RaftKv.Node.Transport;
 /// member. The other is rejected, so that the two do not keep displacing each other's connections.
 /// </summary>
 /// <remarks>
-/// Each process has a random number (<see cref="MemberStatement.Run"/>). A restarted member has a new one too, so the recorded address is probed, and
-/// the dialer is accepted unless another process responds there. Earlier builds send no such number and are accepted. With <c>Peers</c>, a process
-/// must be at the known address, because a copy from another deployment may dial while the member restarts.
+/// Each process has a random number (<see cref="MemberIdentityInfo.RunId"/>). A restarted member has a new one too, so the recorded address is
+/// probed, and the dialer is accepted unless another process responds there. Earlier builds send no such number and are accepted. With <c>Peers</c>,
+/// a process must be at the known address, because a copy from another deployment may dial while the member restarts.
 /// </remarks>
 /// <param name="options">The transport's options.</param>
 /// <param name="connector">Opens the probing connection.</param>
-/// <param name="known">Returns a peer's recorded address, and the process number on the open connection to it (0 if there is none).</param>
-internal sealed class DuplicateMemberCheck(TcpTransportOptions options, Connector connector, Func<NodeId, (EndPoint Address, long Run)?> known)
+/// <param name="findPeer">Returns a peer's recorded address, and the process number on the open connection to it (0 if there is none).</param>
+internal sealed class DuplicateMemberCheck(TcpTransportOptions options, Connector connector, Func<NodeId, (EndPoint Address, long Run)?> findPeer)
 {
     /// <summary>Returns why a dialer is not the member that it claims to be, or null if it may be.</summary>
-    public Refusal? Judge(Handshake hello, string remote, CancellationToken stopping)
+    public Refusal? Check(Handshake hello, string remote, CancellationToken stopping)
     {
-        bool isInQuestion = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.Snapshot;
-        if (!isInQuestion || hello.Statement is not { } statement || known(hello.From) is not ({ } address, var run) || run == statement.Run)
+        bool needsCheck = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.Snapshot;
+        if (!needsCheck || hello.IdentityInfo is not { } claimed || findPeer(hello.From) is not ({ } address, var run) || run == claimed.RunId)
             return null;
-        bool isElsewhere = options.Discovery is not null && hello.Address != MemberEndPoint.Format(address);
-        if (run == 0 && !isElsewhere)
+        bool hasOtherAddress = options.Discovery is not null && hello.Address != MemberEndPoint.Format(address);
+        if (run == 0 && !hasOtherAddress)
             return null;
-        Refusal? unconfirmed = isElsewhere
+        Refusal? unconfirmed = hasOtherAddress
             ? new($"member {hello.From} is known at {address}, and this process does not respond there; it is accepted at another address once "
                 + "its own discovery (Peers) leads to this cluster", RefusalCode.NotAPeer)
             : null;
 
         // Use half the timeout, because the dialer is waiting for its own handshake meanwhile.
-        using CancellationTokenSource patience = new(options.HandshakeTimeout / 2, options.Clock);
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, stopping);
+        using CancellationTokenSource timeout = new(options.HandshakeTimeout / 2, options.Clock);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
         try
         {
-            (Connection? connection, _) = connector.Connect(hello.From, address, ConnectionPurpose.Presence, either.Token, about: remote);
-            using Connection? owned = connection;
-            if (connection?.PeerStatement is not { } there)
+            (PeerConnection? connection, _) = connector.Connect(
+                hello.From, address, ConnectionPurpose.Presence, linked.Token, claimedAddress: remote);
+            using PeerConnection? owned = connection;
+            if (connection?.PeerIdentity is not { } existing)
                 return unconfirmed;
-            if (!IdentityConflicts.AreDuplicates((hello.From, there.Run), (hello.From, statement.Run)))
+            if (!IdentityConflicts.AreDuplicates((hello.From, existing.RunId), (hello.From, claimed.RunId)))
                 return null;
-            FrameBuffer other = new(connection.Format);
-            MemberStatement.Add(other, statement);
-            connection.Send(other.Written.Span);
+            FrameBuffer frames = new(connection.Format);
+            MemberIdentityInfo.Add(frames, claimed);
+            connection.Send(frames.Written.Span);
 
             // Do not change the beginning of this text: release 4ad1ca47 matches on it.
             return new($"two processes say that they are member {hello.From}, one at {address} and one that connects from "
-                + $"{ConnectionJournal.HostOf(remote)}; {IdentityConflicts.DuplicateAdvice}", RefusalCode.DuplicateMember);
+                + $"{ConnectionLogger.HostOf(remote)}; {IdentityConflicts.DuplicateAdvice}", RefusalCode.DuplicateMember);
         }
         catch (Exception e) when (e is IOException or SocketException or OperationCanceledException && !stopping.IsCancellationRequested)
         {
@@ -60,11 +61,12 @@ internal sealed class DuplicateMemberCheck(TcpTransportOptions options, Connecto
     /// <summary>
     /// After another member's presence check, waits for its report of a duplicate. None is sent if this process has merely restarted.
     /// </summary>
-    public void Listen(Connection connection, Handshake hello)
+    public void AwaitDuplicateReport(PeerConnection connection, Handshake hello)
     {
-        using Deadline patience = new Deadline(options.Clock, connection, options.HandshakeTimeout, "the duplicate check timed out").Start();
+        using ConnectionDeadline timeout = new ConnectionDeadline(
+            options.Clock, connection, options.HandshakeTimeout, "the duplicate check timed out").Start();
         FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out _);
         if ((status, kind) == (FrameStatus.Done, FrameKind.Statement))
-            options.Register?.ReportDuplicate($"the other one connects to member {hello.From} from {ConnectionJournal.HostOf(hello.Address)}");
+            options.Register?.ReportDuplicate($"the other one connects to member {hello.From} from {ConnectionLogger.HostOf(hello.Address)}");
     }
 }

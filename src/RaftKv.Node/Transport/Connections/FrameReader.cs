@@ -6,15 +6,15 @@ namespace RaftKv.Node.Transport;
 internal static class FrameReader
 {
     /// <summary>Waits for one frame. <see cref="FrameStatus.NeedMore"/> means that the connection closed before the frame was complete.</summary>
-    public static FrameStatus Read(Connection connection, WireFormat format, int bodyBytesMax, out FrameKind kind, out byte[] body)
+    public static FrameStatus Read(PeerConnection connection, WireFormat format, int bodyBytesMax, out FrameKind kind, out byte[] body)
     {
         while (true)
         {
-            ReadOnlySequence<byte> arrived = connection.Arrived.All;
-            long before = arrived.Length;
-            FrameStatus status = Frame.TryRead(ref arrived, format, bodyBytesMax, out kind, out ReadOnlySequence<byte> found);
+            ReadOnlySequence<byte> received = connection.Received.Unread;
+            long initialLength = received.Length;
+            FrameStatus status = Frame.TryRead(ref received, format, bodyBytesMax, out kind, out ReadOnlySequence<byte> found);
             body = status == FrameStatus.Done ? found.ToArray() : [];
-            connection.Arrived.Take(before - arrived.Length);
+            connection.Received.Consume(initialLength - received.Length);
             if (status != FrameStatus.NeedMore || !connection.Receive())
                 return status;
         }

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Transport;
 internal static class HelloReader
 {
     /// <summary>Returns the hello, or the reason why none could be read.</summary>
-    public static (Handshake? Hello, Refusal? Refused) Read(Connection connection, WireFormat handshake)
+    public static (Handshake? Hello, Refusal? Refused) Read(PeerConnection connection, WireFormat handshake)
     {
         FrameStatus status = FrameReader.Read(connection, handshake, Handshake.BytesMax, out FrameKind kind, out byte[] body);
         if (status != FrameStatus.Done)
@@ -23,26 +23,27 @@ internal static class HelloReader
     /// Called after a frame of another cluster was rejected. Returns that cluster's frame format if the frame was a member's hello addressed to this
     /// member. Otherwise returns null, because a member lookup relies on an unreadable response to recognize another cluster.
     /// </summary>
-    public static WireFormat? FormatOfForeignPeer(Connection connection, WireFormat handshake, NodeId self)
+    public static WireFormat? FormatOfForeignPeer(PeerConnection connection, WireFormat handshake, NodeId self)
     {
-        ReadOnlySequence<byte> arrived = connection.Arrived.All;
-        WireFormat theirs = handshake with { ClusterTag = Frame.TagOf(arrived) };
-        bool isHello = Frame.TryRead(ref arrived, theirs, Handshake.BytesMax, out FrameKind kind, out ReadOnlySequence<byte> body) == FrameStatus.Done
+        ReadOnlySequence<byte> received = connection.Received.Unread;
+        WireFormat peerFormat = handshake with { ClusterTag = Frame.TagOf(received) };
+        bool isHello = Frame.TryRead(
+            ref received, peerFormat, Handshake.BytesMax, out FrameKind kind, out ReadOnlySequence<byte> body) == FrameStatus.Done
             && kind == FrameKind.Hello;
-        return isHello && Handshake.Decode(body) is { Purpose: ConnectionPurpose.Messages } hello && hello.To == self ? theirs : null;
+        return isHello && Handshake.Decode(body) is { Purpose: ConnectionPurpose.Messages } hello && hello.To == self ? peerFormat : null;
     }
 
     /// <summary>Returns the advertised address of a node of this cluster that is not a peer. Returns null for any other sender.</summary>
-    public static EndPoint? KnocksFrom(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
+    public static EndPoint? AddressOfUnknownPeer(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
-        bool knocks = hello.Purpose is not (ConnectionPurpose.Membership or ConnectionPurpose.Operator) && hello.ClusterId == options.ClusterId
+        bool isUnknownPeer = hello.Purpose is not (ConnectionPurpose.Membership or ConnectionPurpose.Operator) && hello.ClusterId == options.ClusterId
             && hello.To == options.Self && hello.From != options.Self
-            && !isPeer(hello.From) && options.Register?.Judge(hello.From, hello.Statement) is null;
-        return knocks && MemberEndPoint.TryParse(hello.Address, out EndPoint? address) ? address : null;
+            && !isPeer(hello.From) && options.Register?.FindClusterMismatch(hello.From, hello.IdentityInfo) is null;
+        return isUnknownPeer && MemberEndPoint.TryParse(hello.Address, out EndPoint? address) ? address : null;
     }
 
     /// <summary>Returns the reason to reject a hello, or null to accept it.</summary>
-    public static Refusal? Judge(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
+    public static Refusal? Validate(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
         if (hello.ClusterId != options.ClusterId)
             return new($"it belongs to cluster {hello.ClusterId}, this is {options.ClusterId}");
@@ -60,19 +61,19 @@ internal static class HelloReader
             return null;
         if (!hello.Formats.Overlaps(options.Formats))
             return new($"its build supports log format {hello.Formats}, this member's {options.Formats}");
-        bool asksForMembership = hello.Purpose == ConnectionPurpose.Membership;
-        bool isMisdialed = hello.To != options.Self && !(asksForMembership && hello.To == NodeId.None);
+        bool isMembershipRequest = hello.Purpose == ConnectionPurpose.Membership;
+        bool isMisdialed = hello.To != options.Self && !(isMembershipRequest && hello.To == NodeId.None);
 
         // With Peers, another deployment may dial addresses that its members once had. That is not a conflict between two clusters.
         if (hello.From != options.Self && !(isMisdialed && options.Discovery is not null)
-            && options.Register?.Judge(hello.From, hello.Statement, mayBeNew: asksForMembership) is { } foreign)
+            && options.Register?.FindClusterMismatch(hello.From, hello.IdentityInfo, mayBeNew: isMembershipRequest) is { } mismatch)
         {
-            return new(foreign, hello.Statement is { Groups.Count: 0 } ? RefusalCode.HasCluster : RefusalCode.Other);
+            return new(mismatch, hello.IdentityInfo is { Groups.Count: 0 } ? RefusalCode.HasCluster : RefusalCode.Other);
         }
 
         if (isMisdialed)
             return new($"it looks for member {hello.To}, this is member {options.Self}");
-        if (!isPeer(hello.From) && !(asksForMembership && hello.From != options.Self))
+        if (!isPeer(hello.From) && !(isMembershipRequest && hello.From != options.Self))
             return new($"it says it is member {hello.From}, which is no other member here", RefusalCode.NotAPeer);
         return Enum.IsDefined(hello.Purpose) ? null : new($"it connects for purpose {(int)hello.Purpose}, which is unknown here");
     }

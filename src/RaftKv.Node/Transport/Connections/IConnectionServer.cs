@@ -12,5 +12,5 @@ internal interface IConnectionServer
     /// <param name="remote">The dialer's address, for the log.</param>
     /// <param name="stopping">Cancelled when the transport stops.</param>
     /// <returns>Why the connection was closed, or an empty string if it ended normally.</returns>
-    string Serve(Connection connection, ConnectionPurpose purpose, NodeId from, string remote, CancellationToken stopping);
+    string Serve(PeerConnection connection, ConnectionPurpose purpose, NodeId from, string remote, CancellationToken stopping);
 }

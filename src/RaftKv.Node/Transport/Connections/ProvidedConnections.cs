@@ -7,20 +7,21 @@ internal static class ProvidedConnections
 {
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     /// <exception cref="IOException">The provider failed.</exception>
-    public static Connection Dial(IConnectionProvider provider, EndPoint address, Action accepted, CancellationToken token) =>
+    public static PeerConnection Dial(IConnectionProvider provider, EndPoint address, Action accepted, CancellationToken token) =>
         Wait(() => provider.DialAsync(address, accepted, token), address, token);
 
     /// <inheritdoc cref="Dial"/>
-    public static Connection Accept(IConnectionProvider provider, CancellationToken token) => Wait(() => provider.AcceptAsync(token), null, token);
+    public static PeerConnection Accept(IConnectionProvider provider, CancellationToken token) =>
+        Wait(() => provider.AcceptAsync(token), null, token);
 
-    private static Connection Wait(Func<ValueTask<MemberConnection>> open, EndPoint? dialed, CancellationToken token)
+    private static PeerConnection Wait(Func<ValueTask<MemberConnection>> open, EndPoint? dialed, CancellationToken token)
     {
-        Task<Connection> opening = Task.Run(
+        Task<PeerConnection> opening = Task.Run(
             async () =>
             {
-                MemberConnection given = await open().ConfigureAwait(false)
+                MemberConnection provided = await open().ConfigureAwait(false)
                     ?? throw new IOException("The connection provider returned null instead of a stream.");
-                return new Connection(new ProvidedStream(given.Stream), given.RemoteAddress ?? dialed, given.OwnAddress);
+                return new PeerConnection(new ProvidedStream(provided.Stream), provided.RemoteAddress ?? dialed, provided.OwnAddress);
             },
             CancellationToken.None);
         try
@@ -40,9 +41,9 @@ internal static class ProvidedConnections
         }
     }
 
-    private static void Discard(Task<Connection> late)
+    private static void Discard(Task<PeerConnection> abandoned)
     {
-        if (late.Exception is null && !late.IsCanceled)
-            late.Result.Dispose();
+        if (abandoned.Exception is null && !abandoned.IsCanceled)
+            abandoned.Result.Dispose();
     }
 }

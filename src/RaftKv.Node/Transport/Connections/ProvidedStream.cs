@@ -16,27 +16,27 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
 
     private static readonly TimeSpan LingerMax = TimeSpan.FromSeconds(2);
 
-    private readonly CancellationTokenSource _broken = new();
+    private readonly CancellationTokenSource _aborted = new();
     private readonly CancellationTokenSource _released = new();
 
     // Owned by the reader.
-    private readonly byte[] _arrived = new byte[ReadBytes];
+    private readonly byte[] _readBuffer = new byte[ReadBytes];
     private ReadOnlyMemory<byte> _unread;
     private Task<int>? _reading;
 
     // Guards the fields below. Pulsed when the buffer has space or the connection is aborted.
     private readonly object _lock = new();
     private ArrayBufferWriter<byte> _waiting = new();
-    private ArrayBufferWriter<byte> _leaving = new();
+    private ArrayBufferWriter<byte> _sending = new();
     private Task? _writing;
-    private bool _isBroken;
+    private bool _isAborted;
 
     public override int TrySend(ReadOnlySpan<byte> bytes)
     {
         lock (_lock)
         {
-            if (_isBroken)
-                throw Broken();
+            if (_isAborted)
+                throw AbortedError();
             int taken = Math.Min(bytes.Length, WaitingBytesMax - _waiting.WrittenCount);
             _waiting.Write(bytes[..taken]);
             _writing ??= Task.Run(SendWaitingAsync);
@@ -44,18 +44,18 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
         }
     }
 
-    public override void Break()
+    public override void Abort()
     {
         Task writing;
         lock (_lock)
         {
-            if (_isBroken)
+            if (_isAborted)
                 return;
-            _isBroken = true;
+            _isAborted = true;
             writing = _writing ?? Task.CompletedTask;
             Monitor.PulseAll(_lock);
         }
-        _broken.Cancel();
+        _aborted.Cancel();
         _ = Task.Run(() => ReleaseAsync(writing));
     }
 
@@ -63,44 +63,44 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
     {
         lock (_lock)
         {
-            if (!_isBroken && _waiting.WrittenCount == WaitingBytesMax)
+            if (!_isAborted && _waiting.WrittenCount == WaitingBytesMax)
                 Monitor.Wait(_lock, WaitMax);
         }
     }
 
-    protected override int? TryReceive(Span<byte> room, bool peeks)
+    protected override int? TryReceive(Span<byte> buffer, bool peeks)
     {
         if (_unread.IsEmpty)
         {
             try
             {
-                _broken.Token.ThrowIfCancellationRequested();
+                _aborted.Token.ThrowIfCancellationRequested();
                 _reading ??= Task.Run(ReceiveAsync);
-                if (!_reading.Wait(WaitMax, _broken.Token))
+                if (!_reading.Wait(WaitMax, _aborted.Token))
                     return null;
-                _broken.Token.ThrowIfCancellationRequested();
+                _aborted.Token.ThrowIfCancellationRequested();
             }
             catch (OperationCanceledException)
             {
-                throw Broken();
+                throw AbortedError();
             }
-            _unread = _arrived.AsMemory(0, _reading.Result);
+            _unread = _readBuffer.AsMemory(0, _reading.Result);
             _reading = null;
         }
-        int count = Math.Min(room.Length, _unread.Length);
-        _unread.Span[..count].CopyTo(room);
+        int count = Math.Min(buffer.Length, _unread.Length);
+        _unread.Span[..count].CopyTo(buffer);
         if (!peeks)
             _unread = _unread[count..];
         return count;
     }
 
-    private IOException Broken() => new(Failure ?? "the connection is closed");
+    private IOException AbortedError() => new(Failure ?? "the connection is closed");
 
     private async Task<int> ReceiveAsync()
     {
         try
         {
-            int count = await stream.ReadAsync(_arrived, _released.Token).ConfigureAwait(false);
+            int count = await stream.ReadAsync(_readBuffer, _released.Token).ConfigureAwait(false);
             return count is >= 0 and <= ReadBytes
                 ? count
                 : throw new IOException($"The connection's stream returned the invalid count {count} for a read of {ReadBytes} bytes.");
@@ -118,7 +118,7 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
         {
             while (TakeWaiting())
             {
-                await stream.WriteAsync(_leaving.WrittenMemory, _released.Token).ConfigureAwait(false);
+                await stream.WriteAsync(_sending.WrittenMemory, _released.Token).ConfigureAwait(false);
                 await stream.FlushAsync(_released.Token).ConfigureAwait(false);
             }
         }
@@ -132,28 +132,28 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
     {
         lock (_lock)
         {
-            _leaving.ResetWrittenCount();
-            (_waiting, _leaving) = (_leaving, _waiting);
+            _sending.ResetWrittenCount();
+            (_waiting, _sending) = (_sending, _waiting);
             Monitor.PulseAll(_lock);
-            if (_leaving.WrittenCount == 0)
+            if (_sending.WrittenCount == 0)
                 _writing = null;
             return _writing is not null;
         }
     }
 
-    private void Fail(Exception met)
+    private void Fail(Exception error)
     {
         lock (_lock)
         {
-            if (!_isBroken)
-                Failure ??= $"its stream failed: {met.GetBaseException().Message}";
+            if (!_isAborted)
+                Failure ??= $"its stream failed: {error.GetBaseException().Message}";
         }
-        Break();
+        Abort();
     }
 
     private async Task ReleaseAsync(Task writing)
     {
-        await writing.WaitAsync(LingerMax, ThreadTime.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await writing.WaitAsync(LingerMax, ThreadTimeProvider.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _released.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         // The connection has ended and the reason was reported, so another failure of the stream is ignored.
         await Task.Run(() => stream.DisposeAsync().AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

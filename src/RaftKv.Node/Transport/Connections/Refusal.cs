@@ -11,7 +11,7 @@ namespace RaftKv.Node.Transport;
 internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other)
 {
     /// <summary>The prefix of a reason that the peer sent.</summary>
-    public const string Beginning = "it refused us: ";
+    public const string RemotePrefix = "it refused us: ";
 
     /// <summary>Whether the other side sent it.</summary>
     public bool IsRemote { get; private init; }
@@ -19,8 +19,8 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
     /// <summary>Whether the other side's system refused the connection, as it does when no process listens.</summary>
     public bool IsPortClosed { get; init; }
 
-    /// <summary>The text without <see cref="Beginning"/>.</summary>
-    public string Reason => IsRemote ? Text[Beginning.Length..] : Text;
+    /// <summary>The text without <see cref="RemotePrefix"/>.</summary>
+    public string Reason => IsRemote ? Text[RemotePrefix.Length..] : Text;
 
     /// <summary>Creates the refusal for a frame that could not be read.</summary>
     public static Refusal Of(FrameStatus status) => new(FrameReader.Describe(status), status switch
@@ -34,9 +34,9 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
     public static Refusal? Of(string? reason) => reason is null ? null : new Refusal(reason);
 
     /// <summary>
-    /// Sends a refusal, if the peer is still connected. The caller then calls <see cref="Connection.Linger"/> and closes the connection.
+    /// Sends a refusal, if the peer is still connected. The caller then calls <see cref="PeerConnection.Linger"/> and closes the connection.
     /// </summary>
-    public static void Send(Connection connection, WireFormat format, string reason, RefusalCode? code = null)
+    public static void Send(PeerConnection connection, WireFormat format, string reason, RefusalCode? code = null)
     {
         FrameBuffer frames = new(format);
         byte[] text = Encoding.UTF8.GetBytes(reason);
@@ -56,7 +56,7 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
 
     /// <summary>Decodes a refusal's text for the log. Control characters are replaced, so that an untrusted peer cannot forge log lines.</summary>
     public static string Read(byte[] body) =>
-        Beginning + string.Concat(Encoding.UTF8.GetString(body).Select(letter => char.IsControl(letter) ? ' ' : letter));
+        RemotePrefix + string.Concat(Encoding.UTF8.GetString(body).Select(letter => char.IsControl(letter) ? ' ' : letter));
 
     /// <summary>Reads the rest of a handshake's refusal, whose first frame has arrived.</summary>
     /// <param name="connection">The connection.</param>
@@ -64,15 +64,15 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
     /// <param name="body">The body of the first frame.</param>
     /// <param name="self">This member.</param>
     /// <param name="peer">The member that was dialed, if a specific one was.</param>
-    public static Refusal Receive(Connection connection, WireFormat format, byte[] body, NodeId self, NodeId peer)
+    public static Refusal Receive(PeerConnection connection, WireFormat format, byte[] body, NodeId self, NodeId peer)
     {
         string text = Read(body);
-        return new Refusal(text, ReadCode(connection, format) ?? CodeOfRelease(text[Beginning.Length..], self, peer)) { IsRemote = true };
+        return new Refusal(text, ReadCode(connection, format) ?? CodeFromLegacyText(text[RemotePrefix.Length..], self, peer)) { IsRemote = true };
     }
 
     /// <summary>Derives the code from the refusal text of release 4ad1ca47 or an earlier one, which send no code.</summary>
     /// <remarks>Those releases also act on these texts, so this build must keep sending them unchanged.</remarks>
-    public static RefusalCode CodeOfRelease(string text, NodeId self, NodeId peer) => text switch
+    public static RefusalCode CodeFromLegacyText(string text, NodeId self, NodeId peer) => text switch
     {
         "it does not speak TLS" => RefusalCode.TlsRequired,
         "it has another shared secret" => RefusalCode.WrongSecret,
@@ -88,7 +88,7 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
         _ => RefusalCode.Other,
     };
 
-    private static RefusalCode? ReadCode(Connection connection, WireFormat format)
+    private static RefusalCode? ReadCode(PeerConnection connection, WireFormat format)
     {
         try
         {

@@ -13,7 +13,7 @@ internal static class SecretForms
     /// </summary>
     public static IEnumerable<byte[]> Of(byte[] secret)
     {
-        byte[] bare = secret.AsSpan().TrimEnd("\r\n"u8).ToArray();
-        return [secret, bare, [.. bare, .. "\n"u8], [.. bare, .. "\r\n"u8]];
+        byte[] trimmed = secret.AsSpan().TrimEnd("\r\n"u8).ToArray();
+        return [secret, trimmed, [.. trimmed, .. "\n"u8], [.. trimmed, .. "\r\n"u8]];
     }
 }

@@ -13,13 +13,13 @@ namespace RaftKv.Node.Transport;
 /// </remarks>
 internal sealed class SecretHandshake(TcpTransportOptions options)
 {
-    private const string Another = "it has another shared secret";
+    private const string WrongSecretText = "it has another shared secret";
     private const int PartBytes = 32;
 
-    private static readonly Refusal NotShown = new("it did not show that it knows the shared secret", RefusalCode.SecretMissing);
-    private static readonly Refusal NotAsked = new("it does not ask for the shared secret", RefusalCode.SecretMissing);
+    private static readonly Refusal ProofMissing = new("it did not show that it knows the shared secret", RefusalCode.SecretMissing);
+    private static readonly Refusal SecretNotRequested = new("it does not ask for the shared secret", RefusalCode.SecretMissing);
 
-    private static readonly Refusal Withheld = new(
+    private static readonly Refusal LegacyProofWithheld = new(
         "it claims to run an earlier release, and gets that release's weaker proof of the shared secret only after such a member has connected to "
         + "this one", RefusalCode.ProofWithheld);
 
@@ -32,86 +32,86 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
 
     private static ReadOnlySpan<byte> Magic => "RKS1"u8;
 
-    private static ReadOnlySpan<byte> Stretches => "pbkdf2v1"u8;
+    private static ReadOnlySpan<byte> StretchMarker => "pbkdf2v1"u8;
 
-    private static ReadOnlySpan<byte> Connecting => "raftkv connects"u8;
+    private static ReadOnlySpan<byte> DialerLabel => "raftkv connects"u8;
 
-    private static ReadOnlySpan<byte> Accepting => "raftkv accepts"u8;
+    private static ReadOnlySpan<byte> AcceptorLabel => "raftkv accepts"u8;
 
     /// <summary>Derives the key ahead of time, so that this does not count against a connection's deadline.</summary>
-    public void Prepare(bool byPrevious) => _ = _keys.ElementAtOrDefault(byPrevious ? 1 : 0)?.Stretched;
+    public void Prepare(bool usePrevious) => _ = _keys.ElementAtOrDefault(usePrevious ? 1 : 0)?.Stretched;
 
     /// <summary>Runs the acceptor's side. Returns the reason to reject the dialer, or null.</summary>
-    public Refusal? Accept(Connection connection)
+    public Refusal? Accept(PeerConnection connection)
     {
         if (_keys.Length == 0)
             return null;
-        if (!TryTake(connection, out byte[] theirs))
-            return RefusalOr(connection, NotShown, waits: false);
-        byte[] own = Nonce();
-        Send(connection, own);
-        byte[] covered = [.. theirs, .. own, .. connection.ChannelBinding];
-        bool isStretched = theirs.AsSpan().EndsWith(Stretches);
+        if (!TryReadPart(connection, out byte[] peerNonce))
+            return ReadRefusal(connection, ProofMissing, waits: false);
+        byte[] localNonce = Nonce();
+        Send(connection, localNonce);
+        byte[] transcript = [.. peerNonce, .. localNonce, .. connection.ChannelBinding];
+        bool isStretched = peerNonce.AsSpan().EndsWith(StretchMarker);
         IEnumerable<byte[]> keys = _keys.SelectMany(key => isStretched ? [key.Stretched] : SecretForms.Of(key.Plain));
-        if (!TryTake(connection, out byte[] proof))
-            return NotShown;
-        if (keys.FirstOrDefault(key => Proves(proof, key, Connecting, covered)) is not { } known)
-            return new Refusal(Another, RefusalCode.WrongSecret);
+        if (!TryReadPart(connection, out byte[] proof))
+            return ProofMissing;
+        if (keys.FirstOrDefault(key => VerifyProof(proof, key, DialerLabel, transcript)) is not { } matchedKey)
+            return new Refusal(WrongSecretText, RefusalCode.WrongSecret);
         connection.HasPlainProof = !isStretched;
-        Send(connection, Prove(known, Accepting, covered));
+        Send(connection, ComputeProof(matchedKey, AcceptorLabel, transcript));
         return null;
     }
 
     /// <summary>Runs the dialer's side. Returns why it failed, or null.</summary>
-    public Refusal? Connect(Connection connection, ConnectionPurpose purpose, bool byPrevious)
+    public Refusal? Connect(PeerConnection connection, ConnectionPurpose purpose, bool usePrevious)
     {
         if (_keys.Length == 0)
             return null;
-        byte[] own = Nonce();
-        Send(connection, own);
-        if (!TryTake(connection, out byte[] theirs))
-            return RefusalOr(connection, NotAsked, waits: true);
-        bool isStretched = theirs.AsSpan().EndsWith(Stretches);
-        if (!isStretched && !options.LegacyProofPolicy.AreAllowed(purpose))
-            return Withheld;
-        byte[] key = isStretched ? _keys[byPrevious ? 1 : 0].Stretched : _keys[byPrevious ? 1 : 0].Plain;
-        byte[] covered = [.. own, .. theirs, .. connection.ChannelBinding];
-        Send(connection, Prove(key, Connecting, covered));
-        if (!TryTake(connection, out byte[] proof))
-            return RefusalOr(connection, NotShown, waits: true);
+        byte[] localNonce = Nonce();
+        Send(connection, localNonce);
+        if (!TryReadPart(connection, out byte[] peerNonce))
+            return ReadRefusal(connection, SecretNotRequested, waits: true);
+        bool isStretched = peerNonce.AsSpan().EndsWith(StretchMarker);
+        if (!isStretched && !options.LegacyProofPolicy.IsAllowed(purpose))
+            return LegacyProofWithheld;
+        byte[] key = isStretched ? _keys[usePrevious ? 1 : 0].Stretched : _keys[usePrevious ? 1 : 0].Plain;
+        byte[] transcript = [.. localNonce, .. peerNonce, .. connection.ChannelBinding];
+        Send(connection, ComputeProof(key, DialerLabel, transcript));
+        if (!TryReadPart(connection, out byte[] proof))
+            return ReadRefusal(connection, ProofMissing, waits: true);
         connection.HasPlainProof = !isStretched;
-        return Proves(proof, key, Accepting, covered) ? null : new Refusal(Another, RefusalCode.WrongSecret);
+        return VerifyProof(proof, key, AcceptorLabel, transcript) ? null : new Refusal(WrongSecretText, RefusalCode.WrongSecret);
     }
 
-    private static byte[] Nonce() => [.. RandomNumberGenerator.GetBytes(PartBytes - Stretches.Length), .. Stretches];
+    private static byte[] Nonce() => [.. RandomNumberGenerator.GetBytes(PartBytes - StretchMarker.Length), .. StretchMarker];
 
-    private Refusal RefusalOr(Connection connection, Refusal otherwise, bool waits)
+    private Refusal ReadRefusal(PeerConnection connection, Refusal fallback, bool waits)
     {
-        if (!waits && connection.Arrived.All.Length < Frame.HeaderBytes)
-            return otherwise;
+        if (!waits && connection.Received.Unread.Length < Frame.HeaderBytes)
+            return fallback;
         WireFormat handshake = WireFormat.OfHandshake(options.ClusterId);
         FrameStatus status = FrameReader.Read(connection, handshake, Handshake.BytesMax, out FrameKind kind, out byte[] body);
-        return status != FrameStatus.Done || kind != FrameKind.Refusal ? otherwise
+        return status != FrameStatus.Done || kind != FrameKind.Refusal ? fallback
             : waits ? Refusal.Receive(connection, handshake, body, options.Self, NodeId.None)
             : new Refusal(Refusal.Read(body));
     }
 
-    private static void Send(Connection connection, ReadOnlySpan<byte> part) => connection.Send([.. Magic, .. part]);
+    private static void Send(PeerConnection connection, ReadOnlySpan<byte> part) => connection.Send([.. Magic, .. part]);
 
     // Returns false if the connection closes or other data arrives. That data is not consumed.
-    private static bool TryTake(Connection connection, out byte[] part)
+    private static bool TryReadPart(PeerConnection connection, out byte[] part)
     {
         part = [];
         while (true)
         {
-            ReadOnlySpan<byte> arrived = connection.Arrived.All.FirstSpan;
-            int known = Math.Min(arrived.Length, Magic.Length);
-            if (!arrived[..known].SequenceEqual(Magic[..known]))
+            ReadOnlySpan<byte> received = connection.Received.Unread.FirstSpan;
+            int prefixLength = Math.Min(received.Length, Magic.Length);
+            if (!received[..prefixLength].SequenceEqual(Magic[..prefixLength]))
                 return false;
-            if (arrived.Length >= Magic.Length + PartBytes)
+            if (received.Length >= Magic.Length + PartBytes)
             {
-                part = arrived.Slice(Magic.Length, PartBytes).ToArray();
-                connection.Arrived.Take(Magic.Length + PartBytes);
+                part = received.Slice(Magic.Length, PartBytes).ToArray();
+                connection.Received.Consume(Magic.Length + PartBytes);
                 return true;
             }
             if (!connection.Receive())
@@ -119,8 +119,9 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
         }
     }
 
-    private static bool Proves(byte[] proof, byte[] key, ReadOnlySpan<byte> side, byte[] covered) =>
-        CryptographicOperations.FixedTimeEquals(proof, Prove(key, side, covered));
+    private static bool VerifyProof(byte[] proof, byte[] key, ReadOnlySpan<byte> side, byte[] transcript) =>
+        CryptographicOperations.FixedTimeEquals(proof, ComputeProof(key, side, transcript));
 
-    private static byte[] Prove(byte[] key, ReadOnlySpan<byte> side, byte[] covered) => HMACSHA256.HashData(key, (byte[])[.. side, .. covered]);
+    private static byte[] ComputeProof(byte[] key, ReadOnlySpan<byte> side, byte[] transcript) =>
+        HMACSHA256.HashData(key, (byte[])[.. side, .. transcript]);
 }

@@ -14,28 +14,28 @@ namespace RaftKv.Node.Transport;
 internal static class SecretTls
 {
     // The key never leaves the process.
-    private static readonly Lazy<SslStreamCertificateContext> _own = new(Make, LazyThreadSafetyMode.PublicationOnly);
+    private static readonly Lazy<SslStreamCertificateContext> _certificate = new(CreateCertificate, LazyThreadSafetyMode.PublicationOnly);
 
     /// <summary>Initializes the platform's certificate handling, which costs a third of a second of CPU time once in each process.</summary>
     /// <remarks>On Linux, the first certificate chain loads the system's roots, even if it does not trust them.</remarks>
-    public static void Prepare() => _ = _own.Value;
+    public static void Prepare() => _ = _certificate.Value;
 
     /// <exception cref="AuthenticationException">The handshake failed.</exception>
-    public static void Accept(Connection connection, SslProtocols protocols)
+    public static void Accept(PeerConnection connection, SslProtocols protocols)
     {
-        SslStreamCertificateContext own = _own.Value;
+        SslStreamCertificateContext context = _certificate.Value;
         connection.BeginTls().AuthenticateAsServer(new SslServerAuthenticationOptions
         {
-            ServerCertificateContext = own,
+            ServerCertificateContext = context,
             EnabledSslProtocols = protocols,
             AllowRenegotiation = false,
             AllowTlsResume = false,
         });
-        connection.ChannelBinding = own.TargetCertificate.GetCertHash(HashAlgorithmName.SHA256);
+        connection.ChannelBinding = context.TargetCertificate.GetCertHash(HashAlgorithmName.SHA256);
     }
 
     /// <exception cref="AuthenticationException">The handshake failed.</exception>
-    public static void Connect(Connection connection, SslProtocols protocols)
+    public static void Connect(PeerConnection connection, SslProtocols protocols)
     {
         SslStream tls = connection.BeginTls();
         tls.AuthenticateAsClient(new SslClientAuthenticationOptions
@@ -44,18 +44,18 @@ internal static class SecretTls
             AllowRenegotiation = false,
             AllowTlsResume = false,
             // This policy does not fetch URLs from the untrusted certificate.
-            CertificateChainPolicy = CertificateChecks.Trusting([]),
-            RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null,
+            CertificateChainPolicy = CertificateChecks.CreateTrustPolicy([]),
+            RemoteCertificateValidationCallback = static (_, presented, _, _) => presented is not null,
         });
         connection.ChannelBinding = tls.RemoteCertificate!.GetCertHash(HashAlgorithmName.SHA256);
     }
 
     // The validity dates are never checked.
-    private static SslStreamCertificateContext Make()
+    private static SslStreamCertificateContext CreateCertificate()
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        X509Certificate2 made = new CertificateRequest("CN=raftkv", key, HashAlgorithmName.SHA256)
+        X509Certificate2 certificate = new CertificateRequest("CN=raftkv", key, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(1000));
-        return SslStreamCertificateContext.Create(TlsKeys.Usable(made), null, offline: true);
+        return SslStreamCertificateContext.Create(TlsKeys.EnsureUsable(certificate), null, offline: true);
     }
 }

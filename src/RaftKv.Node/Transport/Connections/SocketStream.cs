@@ -23,7 +23,7 @@ internal sealed class SocketStream : ConnectionStream
         return error == SocketError.Success ? sent : error == SocketError.WouldBlock ? 0 : throw new SocketException((int)error);
     }
 
-    public override void ProbeByKernel(TimeSpan silenceMax) => TcpKeepalive.Enable(_socket, silenceMax);
+    public override void EnableTcpKeepalive(TimeSpan idleTimeout) => TcpKeepalive.Enable(_socket, idleTimeout);
 
     // Drains the socket first. Closing it with unread bytes sends a reset, and a peer on Windows then discards its own unread data (RFC 9112, 9.6).
     public override void Linger()
@@ -46,14 +46,14 @@ internal sealed class SocketStream : ConnectionStream
         }
     }
 
-    public override void Break() => _socket.Dispose();
+    public override void Abort() => _socket.Dispose();
 
     protected override void WaitToSend() => _socket.Poll(WaitMax, SelectMode.SelectWrite);
 
-    protected override int? TryReceive(Span<byte> room, bool peeks)
+    protected override int? TryReceive(Span<byte> buffer, bool peeks)
     {
         _socket.Poll(WaitMax, SelectMode.SelectRead);
-        int count = _socket.Receive(room, peeks ? SocketFlags.Peek : SocketFlags.None, out SocketError error);
+        int count = _socket.Receive(buffer, peeks ? SocketFlags.Peek : SocketFlags.None, out SocketError error);
         return error == SocketError.Success ? count : error == SocketError.WouldBlock ? null : throw new SocketException((int)error);
     }
 }

@@ -16,10 +16,10 @@ internal static class TcpKeepalive
 
     /// <summary>Makes the connection fail if the other machine acknowledges neither data nor probes for the given time.</summary>
     /// <param name="socket">A TCP socket.</param>
-    /// <param name="silenceMax">Rounded up to whole seconds, and at least two.</param>
-    public static void Enable(Socket socket, TimeSpan silenceMax)
+    /// <param name="idleTimeout">Rounded up to whole seconds, and at least two.</param>
+    public static void Enable(Socket socket, TimeSpan idleTimeout)
     {
-        int seconds = (int)Math.Clamp(Math.Ceiling(silenceMax.TotalSeconds), 2, IdleSecondsMax);
+        int seconds = (int)Math.Clamp(Math.Ceiling(idleTimeout.TotalSeconds), 2, IdleSecondsMax);
         int probes = Math.Min(seconds - seconds / 2, ProbesMax);
         try
         {

@@ -30,7 +30,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     public bool IsRequiredTo(EndPoint address) => options.Certificates?.RequiresTlsTo(address) ?? options.EncryptsBySecret;
 
     /// <summary>Secures an accepted connection if it begins with a TLS handshake. Returns the reason to reject it, or null.</summary>
-    public Refusal? Accept(Connection connection, EndPoint listener)
+    public Refusal? Accept(PeerConnection connection, EndPoint listener)
     {
         if (!IsPossible)
             return null;
@@ -43,10 +43,10 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
                 : new Refusal("it does not speak TLS", RefusalCode.TlsRequired);
         }
         if (options.Certificates is not { } source)
-            return Attempt(() => SecretTls.Accept(connection, _protocols));
+            return TryHandshake(() => SecretTls.Accept(connection, _protocols));
         if (Certificates(source.Current, out string? unusable) is not var (context, policy, acceptsUnnamed))
             return Refusal.Of(unusable);
-        Verdict verdict = new(source, connection.Remote, wasDialed: false);
+        CertificateValidator validator = new(source, connection.Remote, wasDialed: false);
         SslServerAuthenticationOptions tls = new()
         {
             ServerCertificateContext = context,
@@ -55,20 +55,20 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             CipherSuitesPolicy = source.Policy.CipherSuites,
             AllowRenegotiation = false,
             CertificateChainPolicy = policy,
-            RemoteCertificateValidationCallback = verdict.Judge,
+            RemoteCertificateValidationCallback = validator.Validate,
             AllowTlsResume = false,
         };
-        return Authenticate(connection, verdict, acceptsUnnamed, stream => stream.AuthenticateAsServer(tls));
+        return Authenticate(connection, validator, acceptsUnnamed, stream => stream.AuthenticateAsServer(tls));
     }
 
     /// <summary>Secures an outgoing connection to a given member, or to any member. Returns why that failed, or null.</summary>
-    public Refusal? Connect(Connection connection, NodeId peer, EndPoint address)
+    public Refusal? Connect(PeerConnection connection, NodeId peer, EndPoint address)
     {
         if (options.Certificates is not { } source)
-            return Attempt(() => SecretTls.Connect(connection, _protocols));
+            return TryHandshake(() => SecretTls.Connect(connection, _protocols));
         if (Certificates(source.CurrentForDialing, out string? unusable) is not var (context, policy, acceptsUnnamed))
             return Refusal.Of(unusable);
-        Verdict verdict = new(source, address, wasDialed: true);
+        CertificateValidator validator = new(source, address, wasDialed: true);
         SslClientAuthenticationOptions tls = new()
         {
             ClientCertificateContext = context,
@@ -76,18 +76,18 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             CipherSuitesPolicy = source.Policy.CipherSuites,
             AllowRenegotiation = false,
             CertificateChainPolicy = policy,
-            RemoteCertificateValidationCallback = verdict.Judge,
+            RemoteCertificateValidationCallback = validator.Validate,
             AllowTlsResume = false,
         };
-        Refusal? refused = Authenticate(connection, verdict, acceptsUnnamed, stream => stream.AuthenticateAsClient(tls));
-        return refused ?? Refusal.Of(JudgeNames(connection, options, peer));
+        Refusal? refused = Authenticate(connection, validator, acceptsUnnamed, stream => stream.AuthenticateAsClient(tls));
+        return refused ?? Refusal.Of(ValidateNames(connection, options, peer));
     }
 
     /// <summary>
     /// Returns why a certificate does not identify a member, or null if it does or there is no TLS. If no specific member is expected, any member of
     /// the cluster is accepted.
     /// </summary>
-    public static string? JudgeNames(Connection connection, TcpTransportOptions options, NodeId member)
+    public static string? ValidateNames(PeerConnection connection, TcpTransportOptions options, NodeId member)
     {
         string clusterId = options.ClusterId;
         if (connection.PeerNames is not { } names || names.Contains(TransportCertificates.UriOf(clusterId, member)))
@@ -105,22 +105,22 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
 
     private static SslProtocols Protocols(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _protocols : policy.Protocols;
 
-    private Refusal? Authenticate(Connection connection, Verdict verdict, bool acceptsUnnamed, Action<SslStream> authenticate)
+    private Refusal? Authenticate(PeerConnection connection, CertificateValidator validator, bool acceptsUnnamed, Action<SslStream> authenticate)
     {
         SslStream stream = connection.BeginTls();
-        Refusal? failure = Attempt(() => authenticate(stream));
-        if ((failure ?? Refusal.Of(verdict.Reason)) is { } refused)
+        Refusal? failure = TryHandshake(() => authenticate(stream));
+        if ((failure ?? Refusal.Of(validator.Reason)) is { } refused)
             return refused;
         List<string> names = NamesOf(stream.RemoteCertificate);
         connection.PeerNames = names.Count == 0 && acceptsUnnamed ? null : names;
         connection.PeerSubject = stream.RemoteCertificate?.Subject;
-        CertificateMonitor.Admission admission = verdict.Admission!;
-        connection.Disposed = () => options.CertificateMonitor.Remove(admission);
-        options.CertificateMonitor.Add(admission, connection.Close);
+        CertificateMonitor.VerifiedChain verified = validator.VerifiedChain!;
+        connection.Disposed = () => options.CertificateMonitor.Remove(verified);
+        options.CertificateMonitor.Add(verified, connection.Close);
         return null;
     }
 
-    private static Refusal? Attempt(Action handshake)
+    private static Refusal? TryHandshake(Action handshake)
     {
         try
         {
@@ -140,11 +140,11 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         try
         {
             TransportCertificates certificates = current();
-            X509ChainPolicy policy = CertificateChecks.Trusting(certificates.TrustedRoots);
+            X509ChainPolicy policy = CertificateChecks.CreateTrustPolicy(certificates.TrustedRoots);
             policy.VerificationTime = options.Time.GetUtcNow().LocalDateTime;
             reason = null;
             SslStreamCertificateContext context =
-                SslStreamCertificateContext.Create(TlsKeys.Usable(certificates.Certificate), certificates.Intermediates, offline: true);
+                SslStreamCertificateContext.Create(TlsKeys.EnsureUsable(certificates.Certificate), certificates.Intermediates, offline: true);
             return (context, policy, certificates.AcceptsUnnamed);
         }
         catch (Exception e)
@@ -182,18 +182,18 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     }
 
     // The result of checking the peer's certificate. Host names are checked only by a custom policy.
-    private sealed class Verdict(ICertificateSource source, EndPoint? address, bool wasDialed)
+    private sealed class CertificateValidator(ICertificateSource source, EndPoint? address, bool wasDialed)
     {
         public string? Reason { get; private set; } = "its certificate was not verified";
 
-        public CertificateMonitor.Admission? Admission { get; private set; }
+        public CertificateMonitor.VerifiedChain? VerifiedChain { get; private set; }
 
-        public bool Judge(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
+        public bool Validate(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
         {
-            Reason = CertificateChecks.Distrust(certificate, chain, source.TrustsAnybody ? SslPolicyErrors.None : errors)
+            Reason = CertificateChecks.FindTrustError(certificate, chain, source.TrustsAnybody ? SslPolicyErrors.None : errors)
                 ?? source.Policy.Refuses?.Invoke(new TlsPeer(chain!, address, wasDialed));
             if (Reason is null)
-                Admission = new CertificateMonitor.Admission(chain!, wasDialed, needsAnchor: !source.TrustsAnybody);
+                VerifiedChain = new CertificateMonitor.VerifiedChain(chain!, wasDialed, needsAnchor: !source.TrustsAnybody);
             // On Linux, rejecting here would close the connection without a reason. So let the handshake finish, and then send only the reason.
             return true;
         }

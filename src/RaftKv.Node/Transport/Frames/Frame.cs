@@ -26,7 +26,7 @@ internal static class Frame
     private const int ChecksumOffset = 12;
 
     /// <summary>Fills in the header of a frame whose body is already in place.</summary>
-    public static void Seal(Span<byte> frame, FrameKind kind, WireFormat format)
+    public static void WriteHeader(Span<byte> frame, FrameKind kind, WireFormat format)
     {
         BinaryPrimitives.WriteUInt16LittleEndian(frame, Magic);
         frame[2] = format.Version;
@@ -38,41 +38,41 @@ internal static class Frame
     }
 
     /// <summary>Reads one frame from the start of the received bytes.</summary>
-    /// <param name="arrived">The received bytes. On <see cref="FrameStatus.Done"/>, advanced past the frame.</param>
+    /// <param name="received">The received bytes. On <see cref="FrameStatus.Done"/>, advanced past the frame.</param>
     /// <param name="format">The expected frame format.</param>
     /// <param name="bodyBytesMax">The longest body accepted.</param>
     /// <param name="kind">The frame's kind.</param>
-    /// <param name="body">The body, valid as long as <paramref name="arrived"/> is.</param>
+    /// <param name="body">The body, valid as long as <paramref name="received"/> is.</param>
     public static FrameStatus TryRead(
-        ref ReadOnlySequence<byte> arrived, WireFormat format, int bodyBytesMax, out FrameKind kind, out ReadOnlySequence<byte> body)
+        ref ReadOnlySequence<byte> received, WireFormat format, int bodyBytesMax, out FrameKind kind, out ReadOnlySequence<byte> body)
     {
         kind = default;
         body = default;
         Span<byte> header = stackalloc byte[HeaderBytes];
-        int present = (int)Math.Min(arrived.Length, HeaderBytes);
-        arrived.Slice(0, present).CopyTo(header);
-        FrameStatus status = CheckHeader(header[..present], format, bodyBytesMax);
+        int available = (int)Math.Min(received.Length, HeaderBytes);
+        received.Slice(0, available).CopyTo(header);
+        FrameStatus status = CheckHeader(header[..available], format, bodyBytesMax);
         if (status != FrameStatus.Done)
             return status;
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(header[8..]);
-        if (arrived.Length < HeaderBytes + length)
+        if (received.Length < HeaderBytes + length)
             return FrameStatus.NeedMore;
-        body = arrived.Slice(HeaderBytes, length);
+        body = received.Slice(HeaderBytes, length);
         uint checksum = Crc32C.Compute(header[..ChecksumOffset]);
         foreach (ReadOnlyMemory<byte> part in body)
             checksum = Crc32C.Compute(checksum, part.Span);
         if (checksum != BinaryPrimitives.ReadUInt32LittleEndian(header[ChecksumOffset..]))
             return FrameStatus.BadChecksum;
         kind = (FrameKind)header[3];
-        arrived = arrived.Slice(HeaderBytes + length);
+        received = received.Slice(HeaderBytes + length);
         return FrameStatus.Done;
     }
 
     /// <summary>Whether the bytes contain anything that looks like a frame header.</summary>
-    public static bool HoldsHeader(ReadOnlySpan<byte> bytes, WireFormat format)
+    public static bool ContainsHeader(ReadOnlySpan<byte> bytes, WireFormat format)
     {
-        ReadOnlySpan<byte> beginning = [Magic & 0xFF, Magic >> 8, format.Version];
-        for (int at; (at = bytes.IndexOf(beginning)) >= 0 && bytes.Length - at >= HeaderBytes; bytes = bytes[(at + 1)..])
+        ReadOnlySpan<byte> prefix = [Magic & 0xFF, Magic >> 8, format.Version];
+        for (int at; (at = bytes.IndexOf(prefix)) >= 0 && bytes.Length - at >= HeaderBytes; bytes = bytes[(at + 1)..])
         {
             if (CheckHeader(bytes.Slice(at, HeaderBytes), format, int.MaxValue) == FrameStatus.Done)
                 return true;
@@ -97,5 +97,6 @@ internal static class Frame
     }
 
     /// <summary>The cluster tag of a frame whose header has arrived.</summary>
-    public static uint TagOf(in ReadOnlySequence<byte> arrived) => BinaryPrimitives.ReadUInt32LittleEndian(arrived.Slice(4, sizeof(uint)).ToArray());
+    public static uint TagOf(in ReadOnlySequence<byte> received) =>
+        BinaryPrimitives.ReadUInt32LittleEndian(received.Slice(4, sizeof(uint)).ToArray());
 }

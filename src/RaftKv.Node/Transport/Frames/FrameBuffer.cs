@@ -8,9 +8,9 @@ namespace RaftKv.Node.Transport;
 internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<byte>
 {
     private const int KeptBytesMax = 1024 * 1024;
-    private const int FirstBytes = 16 * 1024;
+    private const int InitialBytes = 16 * 1024;
 
-    private byte[] _bytes = new byte[FirstBytes];
+    private byte[] _bytes = new byte[InitialBytes];
     private byte[] _compressed = [];
     private int _frameStart;
     private int _written;
@@ -43,13 +43,13 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
     /// Ends a frame in a format that was not known when it was begun. A long body is compressed if the connection has negotiated that and it saves
     /// enough.
     /// </summary>
-    public void End(FrameKind kind, WireFormat agreed, int compressFromBytes)
+    public void End(FrameKind kind, WireFormat negotiated, int compressFromBytes)
     {
         IsOpen = false;
         int bodyStart = _frameStart + Frame.HeaderBytes;
-        if (agreed.HasCompression && _written - bodyStart >= compressFromBytes && Compress(bodyStart))
+        if (negotiated.HasCompression && _written - bodyStart >= compressFromBytes && Compress(bodyStart))
             kind |= FrameCompression.Flag;
-        Frame.Seal(_bytes.AsSpan(_frameStart, _written - _frameStart), kind, agreed);
+        Frame.WriteHeader(_bytes.AsSpan(_frameStart, _written - _frameStart), kind, negotiated);
     }
 
     /// <summary>Adds a message to the open frame, with a 4-byte length prefix.</summary>
@@ -77,7 +77,7 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
     {
         (_written, MessageBytes, IsOpen) = (0, 0, false);
         if (_bytes.Length > KeptBytesMax)
-            _bytes = new byte[FirstBytes];
+            _bytes = new byte[InitialBytes];
         if (_compressed.Length > KeptBytesMax)
             _compressed = [];
     }

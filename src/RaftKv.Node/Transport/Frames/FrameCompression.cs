@@ -20,10 +20,10 @@ internal static class FrameCompression
     /// <returns>The length of the compressed body.</returns>
     public static int Compress(ReadOnlySpan<byte> body, Span<byte> destination)
     {
-        int worthwhile = body.Length - body.Length / 8 - PrefixBytes;
-        if (worthwhile <= 0)
+        int maxLength = body.Length - body.Length / 8 - PrefixBytes;
+        if (maxLength <= 0)
             return 0;
-        int length = Lz4BlockCodec.Instance.Compress(body, destination.Slice(PrefixBytes, worthwhile));
+        int length = Lz4BlockCodec.Instance.Compress(body, destination.Slice(PrefixBytes, maxLength));
         if (length == 0)
             return 0;
         BinaryPrimitives.WriteUInt32LittleEndian(destination, (uint)body.Length);
@@ -35,16 +35,16 @@ internal static class FrameCompression
     /// <param name="bodyBytesMax">The longest body accepted.</param>
     /// <param name="buffer">Receives the body. Replaced by a larger array if necessary.</param>
     /// <param name="length">The body's length within the buffer.</param>
-    public static bool TryRestore(ReadOnlySpan<byte> compressed, int bodyBytesMax, ref byte[] buffer, out int length)
+    public static bool TryDecompress(ReadOnlySpan<byte> compressed, int bodyBytesMax, ref byte[] buffer, out int length)
     {
         length = 0;
         if (compressed.Length < PrefixBytes)
             return false;
-        uint announced = BinaryPrimitives.ReadUInt32LittleEndian(compressed);
+        uint declaredLength = BinaryPrimitives.ReadUInt32LittleEndian(compressed);
         // A peer must not be able to make this side allocate more than its data can expand to.
-        if (announced > bodyBytesMax || announced > (long)GrowthMax * compressed.Length)
+        if (declaredLength > bodyBytesMax || declaredLength > (long)GrowthMax * compressed.Length)
             return false;
-        length = (int)announced;
+        length = (int)declaredLength;
         if (buffer.Length < length)
             buffer = new byte[length];
         return Lz4BlockCodec.Instance.TryDecompress(compressed[PrefixBytes..], buffer.AsSpan(0, length));

@@ -18,7 +18,7 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     public const byte VersionMax = 1;
 
     /// <summary>The optional features that this node supports.</summary>
-    public const byte FeaturesKnown = Compression | Repair | Attestation | Datagrams | Statement | JudgedChanges | Keepalive;
+    public const byte FeaturesKnown = Compression | Repair | Attestation | Datagrams | IdentityInfo | CheckedChanges | Keepalive;
 
     /// <summary>Long bodies of <see cref="FrameKind.Messages"/> and <see cref="FrameKind.Repair"/> may be compressed.</summary>
     public const byte Compression = 1;
@@ -32,11 +32,11 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     private const byte Repair = 2;
     private const byte Attestation = 4;
     private const byte Datagrams = 8;
-    private const byte Statement = 16;
-    private const byte JudgedChanges = 32;
+    private const byte IdentityInfo = 16;
+    private const byte CheckedChanges = 32;
 
     /// <summary>Whether the peer supports the leader's quorum and catch-up checks of membership changes, and forced changes.</summary>
-    public bool HasJudgedChanges => (Features & JudgedChanges) != 0;
+    public bool HasCheckedChanges => (Features & CheckedChanges) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Repair"/>.</summary>
     public bool HasRepair => (Features & Repair) != 0;
@@ -48,7 +48,7 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     public bool HasDatagrams => (Features & Datagrams) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Statement"/>.</summary>
-    public bool HasStatement => (Features & Statement) != 0;
+    public bool HasIdentityInfo => (Features & IdentityInfo) != 0;
 
     /// <summary>Whether the other side sends and expects <see cref="FrameKind.Keepalive"/>.</summary>
     public bool HasKeepalive => (Features & Keepalive) != 0;

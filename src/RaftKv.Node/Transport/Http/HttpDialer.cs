@@ -14,37 +14,37 @@ internal sealed class HttpDialer(string clusterId)
 {
     private const int AddressesMax = 256;
 
-    private static readonly HttpVariant[] Ways =
+    private static readonly HttpVariant[] Variants =
     [
         new(Uri.UriSchemeHttp, HttpVersion.Version11), new(Uri.UriSchemeHttps, HttpVersion.Version11),
         new(Uri.UriSchemeHttp, HttpVersion.Version20), new(Uri.UriSchemeHttps, HttpVersion.Version20),
     ];
 
-    private readonly ConcurrentDictionary<EndPoint, HttpVariant> _known = [];
+    private readonly ConcurrentDictionary<EndPoint, HttpVariant> _workingVariants = [];
 
     /// <returns>The stream, and the address of this machine that it uses.</returns>
     /// <exception cref="SocketException">The port cannot be reached.</exception>
     /// <exception cref="IOException">No member is reachable through the port.</exception>
     public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, Action? accepted, CancellationToken token)
     {
-        HttpVariant? known = _known.GetValueOrDefault(address);
-        foreach (HttpVariant way in Ways.OrderBy(way => way != known))
+        HttpVariant? known = _workingVariants.GetValueOrDefault(address);
+        foreach (HttpVariant variant in Variants.OrderBy(variant => variant != known))
         {
-            if (await TryAsync(address, way, accepted, token).ConfigureAwait(false) is not { } opened)
+            if (await TryAsync(address, variant, accepted, token).ConfigureAwait(false) is not { } opened)
                 continue;
-            if (_known.Count >= AddressesMax)
-                _known.Clear();
-            _known[address] = way;
+            if (_workingVariants.Count >= AddressesMax)
+                _workingVariants.Clear();
+            _workingVariants[address] = variant;
             return opened;
         }
         throw new IOException("its port responds to neither HTTP nor HTTPS, or requires a client certificate");
     }
 
     // Returns null if the port does not support this combination. Each stream has its own socket, so a dead socket is never reused.
-    private async Task<(Stream, IPAddress)?> TryAsync(EndPoint address, HttpVariant way, Action? accepted, CancellationToken token)
+    private async Task<(Stream, IPAddress)?> TryAsync(EndPoint address, HttpVariant variant, Action? accepted, CancellationToken token)
     {
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        HttpMessageInvoker client = ClientOver(socket);
+        HttpMessageInvoker client = CreateClient(socket);
         HttpResponseMessage? response = null;
         HttpTunnel? tunnel = null;
         try
@@ -52,12 +52,12 @@ internal sealed class HttpDialer(string clusterId)
             await socket.ConnectAsync(address, token).ConfigureAwait(false);
             accepted?.Invoke();
             IPAddress local = ((IPEndPoint)socket.LocalEndPoint!).Address;
-            using HttpRequestMessage request = Request(address, way);
+            using HttpRequestMessage request = Request(address, variant);
             response = await client.SendAsync(request, token).ConfigureAwait(false);
             // Kestrel responds with 400 to HTTP/1.1 on an HTTP/2 port, and other servers to plain HTTP on a TLS port.
             if (response.StatusCode == HttpStatusCode.BadRequest)
                 return null;
-            if (response.StatusCode != (way.Version == HttpVersion.Version11 ? HttpStatusCode.SwitchingProtocols : HttpStatusCode.OK))
+            if (response.StatusCode != (variant.Version == HttpVersion.Version11 ? HttpStatusCode.SwitchingProtocols : HttpStatusCode.OK))
                 throw new IOException(Describe(response.StatusCode));
             tunnel = new HttpTunnel(await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false), Release);
             return (tunnel, local);
@@ -82,7 +82,7 @@ internal sealed class HttpDialer(string clusterId)
     }
 
     [SuppressMessage("Security", "CA5359", Justification = "Members authenticate each other within the stream, by TLS of their own.")]
-    private static HttpMessageInvoker ClientOver(Socket socket)
+    private static HttpMessageInvoker CreateClient(Socket socket)
     {
         int uses = 0;
         return new HttpMessageInvoker(new SocketsHttpHandler
@@ -99,13 +99,13 @@ internal sealed class HttpDialer(string clusterId)
         });
     }
 
-    private HttpRequestMessage Request(EndPoint address, HttpVariant way)
+    private HttpRequestMessage Request(EndPoint address, HttpVariant variant)
     {
-        bool upgrades = way.Version == HttpVersion.Version11;
-        string url = $"{way.Scheme}://{MemberEndPoint.Format(address)}{HttpTunnel.Path}";
+        bool upgrades = variant.Version == HttpVersion.Version11;
+        string url = $"{variant.Scheme}://{MemberEndPoint.Format(address)}{HttpTunnel.Path}";
         HttpRequestMessage request = new(upgrades ? HttpMethod.Get : HttpMethod.Connect, url)
         {
-            Version = way.Version,
+            Version = variant.Version,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };
         request.Headers.TryAddWithoutValidation(HttpTunnel.ClusterHeader, clusterId);

@@ -7,42 +7,42 @@ namespace RaftKv.Node.Transport;
 /// <summary>Sends a membership request to another member, on a dedicated connection.</summary>
 internal sealed class MembershipClient(Connector connector)
 {
-    private const string Silent = "it did not respond in time";
+    private const string TimeoutReason = "it did not respond in time";
 
     /// <summary>Sends the request and waits for the response. Does not throw for network or peer failures.</summary>
     /// <param name="member">The expected member, or no node to accept any.</param>
     /// <param name="address">The address to dial.</param>
     /// <param name="request">The request.</param>
     /// <param name="token">Cancels the wait.</param>
-    public MembershipReply Ask(NodeId member, EndPoint address, MembershipRequest request, CancellationToken token)
+    public MembershipCallResult Send(NodeId member, EndPoint address, MembershipRequest request, CancellationToken token)
     {
         bool wasSent = false;
         try
         {
-            (Connection? connection, Refusal? refusal) = connector.TryConnect(member, address, ConnectionPurpose.Membership, token);
+            (PeerConnection? connection, Refusal? refusal) = connector.TryConnect(member, address, ConnectionPurpose.Membership, token);
             if (connection is null)
-                return new MembershipReply(null, WasSent: false, refusal!.Text) { Code = refusal.Code };
-            using Connection owned = connection;
-            using CancellationTokenRegistration end = token.UnsafeRegister(static late => ((Connection)late!).Close(Silent), connection);
+                return new MembershipCallResult(null, WasSent: false, refusal!.Text) { Code = refusal.Code };
+            using PeerConnection owned = connection;
+            using CancellationTokenRegistration end = token.UnsafeRegister(static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             FrameBuffer frames = new(connection.Format);
-            frames.Add(FrameKind.MembershipRequest, request.Encode(connection.Format.HasJudgedChanges));
+            frames.Add(FrameKind.MembershipRequest, request.Encode(connection.Format.HasCheckedChanges));
             wasSent = true;
             connection.Send(frames.Written.Span);
             FrameStatus status =
-                FrameReader.Read(connection, connection.Format, MembershipAnswer.BytesMax, out FrameKind kind, out byte[] body);
+                FrameReader.Read(connection, connection.Format, MembershipResponse.BytesMax, out FrameKind kind, out byte[] body);
             return (status, kind) switch
             {
-                (FrameStatus.Done, FrameKind.MembershipAnswer) when MembershipAnswer.Decode(body) is { } answer =>
-                    new MembershipReply(answer, WasSent: true, ""),
+                (FrameStatus.Done, FrameKind.MembershipAnswer) when MembershipResponse.Decode(body) is { } response =>
+                    new MembershipCallResult(response, WasSent: true, ""),
                 (FrameStatus.Done, FrameKind.Refusal) =>
-                    new MembershipReply(null, WasSent: false, Refusal.Read(body)),
-                (FrameStatus.Done, _) => new MembershipReply(null, WasSent: true, FrameReader.Describe(FrameStatus.Malformed)),
-                _ => new MembershipReply(null, WasSent: true, FrameReader.Describe(status)),
+                    new MembershipCallResult(null, WasSent: false, Refusal.Read(body)),
+                (FrameStatus.Done, _) => new MembershipCallResult(null, WasSent: true, FrameReader.Describe(FrameStatus.Malformed)),
+                _ => new MembershipCallResult(null, WasSent: true, FrameReader.Describe(status)),
             };
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException or OperationCanceledException)
         {
-            return new MembershipReply(null, wasSent, token.IsCancellationRequested ? Silent : e.Message);
+            return new MembershipCallResult(null, wasSent, token.IsCancellationRequested ? TimeoutReason : e.Message);
         }
     }
 }

@@ -8,35 +8,35 @@ namespace RaftKv.Node.Transport;
 internal sealed class MembershipServer(TcpTransportOptions options)
 {
     // Each may wait for a full request timeout. More than this many indicates a client that does not wait for its responses.
-    private const int AtOnceMax = 16;
+    private const int ConcurrencyMax = 16;
 
-    private int _atOnce;
+    private int _activeRequests;
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
     /// <param name="connection">The connection, after the handshake.</param>
     /// <param name="from">The requesting node.</param>
     /// <param name="isPeer">Whether that node is a member.</param>
     /// <param name="stopping">Cancelled when the transport stops.</param>
-    public string Serve(Connection connection, NodeId from, bool isPeer, CancellationToken stopping)
+    public string Serve(PeerConnection connection, NodeId from, bool isPeer, CancellationToken stopping)
     {
         try
         {
-            return Interlocked.Increment(ref _atOnce) > AtOnceMax
+            return Interlocked.Increment(ref _activeRequests) > ConcurrencyMax
                 ? Refuse(connection, "too many membership requests are in flight")
-                : Answer(connection, from, isPeer, stopping);
+                : Respond(connection, from, isPeer, stopping);
         }
         finally
         {
-            Interlocked.Decrement(ref _atOnce);
+            Interlocked.Decrement(ref _activeRequests);
         }
     }
 
-    private string Answer(Connection connection, NodeId from, bool isPeer, CancellationToken stopping)
+    private string Respond(PeerConnection connection, NodeId from, bool isPeer, CancellationToken stopping)
     {
         FrameStatus status;
         FrameKind kind;
         byte[] body;
-        using (new Deadline(options.Clock, connection, options.HandshakeTimeout, "it sent no request in time").Start())
+        using (new ConnectionDeadline(options.Clock, connection, options.HandshakeTimeout, "it sent no request in time").Start())
             status = FrameReader.Read(connection, connection.Format, MembershipRequest.BytesMax, out kind, out body);
         if (status != FrameStatus.Done)
             return FrameReader.Describe(status);
@@ -44,18 +44,18 @@ internal sealed class MembershipServer(TcpTransportOptions options)
             return FrameReader.Describe(FrameStatus.Malformed);
         if (!isPeer && !request.Change.IsLookup && !request.Change.IsAdditionOf(from))
             return Refuse(connection, "it is not a member, and may only request to be added itself");
-        if (options.Membership is not { } desk)
+        if (options.Membership is not { } handler)
             return Refuse(connection, "no group runs here");
         NodeLog.ChangeAsked(options.Logger, options.Self, request.Group, from, request.Change.ToString());
-        Task<MembershipAnswer> answering = desk.ChangeAsync(request);
-        answering.Wait(stopping);
+        Task<MembershipResponse> responseTask = handler.ChangeAsync(request);
+        responseTask.Wait(stopping);
         FrameBuffer frames = new(connection.Format);
-        frames.Add(FrameKind.MembershipAnswer, answering.Result.Encode(connection.Format.HasJudgedChanges));
+        frames.Add(FrameKind.MembershipAnswer, responseTask.Result.Encode(connection.Format.HasCheckedChanges));
         connection.Send(frames.Written.Span);
         return "";
     }
 
-    private static string Refuse(Connection connection, string reason)
+    private static string Refuse(PeerConnection connection, string reason)
     {
         Refusal.Send(connection, connection.Format, reason);
         return reason;

@@ -9,21 +9,21 @@ internal sealed class OperatorConnection : IOperatorConnection
     // Large enough for a store's largest value in Base64.
     private const int MessageBytesMax = 32 * 1024 * 1024;
 
-    private readonly Connection _connection;
+    private readonly PeerConnection _connection;
     private readonly FrameBuffer _frames;
-    private readonly Deadline _deadline;
+    private readonly ConnectionDeadline _deadline;
     private readonly CancellationTokenRegistration _cancellation;
 
-    public OperatorConnection(Connection connection, string remote, TimeProvider time, TimeSpan patience, CancellationToken cancellationToken)
+    public OperatorConnection(PeerConnection connection, string remote, TimeProvider time, TimeSpan timeout, CancellationToken cancellationToken)
     {
         (_connection, Remote, _frames) = (connection, remote, new FrameBuffer(connection.Format));
-        _deadline = new Deadline(time, connection, patience, "it did not respond in time");
-        _cancellation = cancellationToken.UnsafeRegister(static open => ((Connection)open!).Close("the request was cancelled"), connection);
+        _deadline = new ConnectionDeadline(time, connection, timeout, "it did not respond in time");
+        _cancellation = cancellationToken.UnsafeRegister(static state => ((PeerConnection)state!).Close("the request was cancelled"), connection);
     }
 
     public string Remote { get; }
 
-    /// <inheritdoc cref="Connection.PeerSubject"/>
+    /// <inheritdoc cref="PeerConnection.PeerSubject"/>
     public string? Subject => _connection.PeerSubject;
 
     /// <summary>Why the other side refused this one; null until <see cref="Receive"/> has thrown for that reason.</summary>
@@ -35,14 +35,14 @@ internal sealed class OperatorConnection : IOperatorConnection
             throw new IOException($"the message exceeds the limit of {MessageBytesMax} bytes");
         _frames.Clear();
         _frames.Add(FrameKind.Operation, message);
-        InTime(() =>
+        WithDeadline(() =>
         {
             _connection.Send(_frames.Written.Span);
             return [];
         });
     }
 
-    public byte[] Receive() => InTime(() =>
+    public byte[] Receive() => WithDeadline(() =>
         (FrameReader.Read(_connection, _connection.Format, MessageBytesMax, out FrameKind kind, out byte[] body), kind) switch
         {
             (FrameStatus.Done, FrameKind.Operation) => body,
@@ -53,7 +53,7 @@ internal sealed class OperatorConnection : IOperatorConnection
         });
 
     /// <summary>Waits for the peer to close first. Over HTTP/2, closing is a reset, which may overtake the last response.</summary>
-    public void AwaitEnd()
+    public void WaitForClose()
     {
         try
         {
@@ -72,7 +72,7 @@ internal sealed class OperatorConnection : IOperatorConnection
         _connection.Dispose();
     }
 
-    private byte[] InTime(Func<byte[]> transfer)
+    private byte[] WithDeadline(Func<byte[]> transfer)
     {
         _deadline.Start();
         try

@@ -4,42 +4,42 @@ namespace RaftKv.Node.Transport;
 internal sealed class OperatorServer(TcpTransportOptions options)
 {
     // Limits concurrent operator connections, because each takes a thread.
-    private const int AtOnceMax = 16;
+    private const int ConcurrencyMax = 16;
 
     // The timeout for each message. It is needed because a stalled backup download keeps the store from reclaiming space.
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MessageTimeout = TimeSpan.FromMinutes(1);
 
-    private int _atOnce;
+    private int _activeConnections;
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
-    public string Serve(Connection connection, string remote, CancellationToken stopping)
+    public string Serve(PeerConnection connection, string remote, CancellationToken stopping)
     {
         try
         {
             OperatorHandler? handler = options.Operators?.Invoke();
-            Refusal? refused = Interlocked.Increment(ref _atOnce) > AtOnceMax ? new("too many operators are connected")
+            Refusal? refused = Interlocked.Increment(ref _activeConnections) > ConcurrencyMax ? new("too many operators are connected")
                 : handler is null ? new("it serves no operators on this port", RefusalCode.OperatorsNotServed)
-                : Distrust(connection);
+                : CheckSecurity(connection);
             if (refused is not null)
             {
                 Refusal.Send(connection, connection.Format, refused.Text, refused.Code);
                 return refused.Text;
             }
-            using OperatorConnection admitted = new(connection, remote, options.Clock, Patience, stopping);
+            using OperatorConnection admitted = new(connection, remote, options.Clock, MessageTimeout, stopping);
             admitted.Send([]);
             handler!(admitted, stopping);
-            admitted.AwaitEnd();
+            admitted.WaitForClose();
             return "";
         }
         finally
         {
-            Interlocked.Decrement(ref _atOnce);
+            Interlocked.Decrement(ref _activeConnections);
         }
     }
 
     // The handshakes have checked the secret if there is one, and the certificate if there is TLS. Without TLS the proof of the secret
     // would not cover the requests that follow it.
-    private Refusal? Distrust(Connection connection) =>
+    private Refusal? CheckSecurity(PeerConnection connection) =>
         options.SharedSecret is null && options.Certificates is not { TrustsAnybody: false }
             ? new("its cluster has neither a shared secret nor certificates, so it serves no operators", RefusalCode.Unsecured)
         : connection.HasTls ? null

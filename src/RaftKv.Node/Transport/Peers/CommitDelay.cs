@@ -20,7 +20,7 @@ internal sealed class CommitDelay : IDisposable
     /// </summary>
     public const int StreakMin = 8;
 
-    private static readonly TimeSpan Close = DelayMax / 2;
+    private static readonly TimeSpan FollowUpWindow = DelayMax / 2;
     private static readonly TimeSpan ForwardingTime = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
@@ -42,19 +42,19 @@ internal sealed class CommitDelay : IDisposable
     }
 
     /// <summary>Records a message that was just queued, and returns whether it may wait for the next one.</summary>
-    public bool Delays(Message message)
+    public bool ShouldDelay(Message message)
     {
         lock (_lock)
         {
             long now = _time.GetTimestamp();
-            long? before = _commitQueuedAt;
-            if (before is { } told)
-                _streak = _time.GetElapsedTime(told, now) <= Close ? Math.Min(_streak + 1, StreakMin) : 0;
+            long? previous = _commitQueuedAt;
+            if (previous is { } queuedAt)
+                _streak = _time.GetElapsedTime(queuedAt, now) <= FollowUpWindow ? Math.Min(_streak + 1, StreakMin) : 0;
             if (message is ProposeResponse or ReadIndexResponse)
                 _forwardedAt = now;
             _commitQueuedAt = message is Heartbeat { Round: 0, Quiesce: false } ? now : null;
             // Never delay two in a row, because the second would postpone the timer of the first.
-            if (_commitQueuedAt is null || before is not null || _streak < StreakMin)
+            if (_commitQueuedAt is null || previous is not null || _streak < StreakMin)
                 return false;
             if (_forwardedAt is { } forwarded && _time.GetElapsedTime(forwarded, now) < ForwardingTime)
                 return false;

@@ -3,40 +3,40 @@ namespace RaftKv.Node.Transport;
 /// <summary>Decides whether a connection to a peer, and its thread, is needed: either permanently, or from a message until an idle timeout.</summary>
 /// <param name="idleMax">The idle timeout.</param>
 /// <param name="time">The clock.</param>
-/// <param name="start">Starts the thread, which calls <see cref="End"/> once <see cref="IsOver"/> is true.</param>
+/// <param name="start">Starts the thread, which calls <see cref="End"/> once <see cref="HasExpired"/> is true.</param>
 internal sealed class ConnectionDemand(TimeSpan idleMax, TimeProvider time, Action start)
 {
     private readonly Lock _lock = new();
-    private volatile bool _isStanding = true;
-    private volatile bool _isNoted;
+    private volatile bool _isPersistent = true;
+    private volatile bool _hasDemand;
     private volatile bool _isRunning;
     private bool _hasBegun;
     private long _neededAt;
 
     /// <summary>Whether the connection is no longer needed. Polled by the thread.</summary>
-    public bool IsOver
+    public bool HasExpired
     {
         get
         {
-            if (_isStanding || _isNoted)
-                (_isNoted, _neededAt) = (false, time.GetTimestamp());
+            if (_isPersistent || _hasDemand)
+                (_hasDemand, _neededAt) = (false, time.GetTimestamp());
             return time.GetElapsedTime(_neededAt) >= idleMax;
         }
     }
 
     /// <summary>Allows connections to be opened. May be called repeatedly.</summary>
-    /// <param name="isStanding">Whether the connection stays open while idle.</param>
-    public void Begin(bool isStanding)
+    /// <param name="isPersistent">Whether the connection stays open while idle.</param>
+    public void Begin(bool isPersistent)
     {
         lock (_lock)
-            (_hasBegun, _isStanding) = (true, isStanding);
+            (_hasBegun, _isPersistent) = (true, isPersistent);
         StartIfNeeded();
     }
 
     /// <summary>Records that there is something to send. Thread-safe.</summary>
-    public void Note()
+    public void MarkNeeded()
     {
-        _isNoted = true;
+        _hasDemand = true;
         // End writes the other flag and then reads this one. Without a full fence, each could miss the other's write.
         Interlocked.MemoryBarrier();
         if (!_isRunning)
@@ -54,7 +54,7 @@ internal sealed class ConnectionDemand(TimeSpan idleMax, TimeProvider time, Acti
     {
         lock (_lock)
         {
-            if (!_hasBegun || _isRunning || !(_isStanding || _isNoted))
+            if (!_hasBegun || _isRunning || !(_isPersistent || _hasDemand))
                 return;
             (_isRunning, _neededAt) = (true, time.GetTimestamp());
         }

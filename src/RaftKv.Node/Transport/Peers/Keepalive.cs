@@ -8,26 +8,26 @@ namespace RaftKv.Node.Transport;
 /// connection's reader thread.
 /// </summary>
 /// <remarks>It uses real time regardless of the node's configured clock, because the peer does too.</remarks>
-internal sealed class Keepalive(Connection connection, TimeSpan silenceMax, Action send)
+internal sealed class Keepalive(PeerConnection connection, TimeSpan idleTimeout, Action send)
 {
     // Slightly less than one wait, so that every wait without data is followed by a keepalive.
     private static readonly TimeSpan Interval = 0.8 * ConnectionStream.WaitMax;
 
-    private long _sentAt = ThreadTime.Instance.GetTimestamp();
+    private long _sentAt = ThreadTimeProvider.Instance.GetTimestamp();
 
-    /// <summary>The callback for <see cref="Connection.WhileReceiving"/>.</summary>
+    /// <summary>The callback for <see cref="PeerConnection.SetReceiveCallback"/>.</summary>
     public void Check()
     {
-        if (connection.Silence >= silenceMax)
-            connection.Close(string.Create(CultureInfo.InvariantCulture, $"nothing was received from it for {silenceMax.TotalSeconds:0.#} s"));
+        if (connection.IdleTime >= idleTimeout)
+            connection.Close(string.Create(CultureInfo.InvariantCulture, $"nothing was received from it for {idleTimeout.TotalSeconds:0.#} s"));
         else
             SendIfDue();
     }
 
     public void SendIfDue()
     {
-        long now = ThreadTime.Instance.GetTimestamp();
-        if (ThreadTime.Instance.GetElapsedTime(_sentAt, now) < Interval)
+        long now = ThreadTimeProvider.Instance.GetTimestamp();
+        if (ThreadTimeProvider.Instance.GetElapsedTime(_sentAt, now) < Interval)
             return;
         _sentAt = now;
         send();

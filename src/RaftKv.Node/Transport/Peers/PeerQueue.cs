@@ -9,7 +9,7 @@ namespace RaftKv.Node.Transport;
 /// add, and the thread that holds the connection takes.
 /// </summary>
 /// <remarks>Messages are encoded immediately into pooled buffers (portions), so the queue keeps no reference to a message.</remarks>
-internal sealed class PeerQueue(QueueBudget room)
+internal sealed class PeerQueue(QueueBudget budget)
 {
     // A portion becomes one frame, so that a long queue does not become one huge array.
     private const int PortionBytes = 256 * 1024;
@@ -19,7 +19,7 @@ internal sealed class PeerQueue(QueueBudget room)
 
     private readonly Lock _lock = new();
     private readonly SortedList<GroupId, LogIndex> _applied = [];
-    private readonly SortedSet<GroupId> _appliedIsNew = [];
+    private readonly SortedSet<GroupId> _groupsWithNewProgress = [];
     private readonly SortedList<GroupId, MemberNotice> _notices = [];
     private readonly List<(GroupId Group, LogIndex Applied)> _progress = [];
     private readonly Stack<FrameBuffer> _spares = new(SparesMax);
@@ -42,7 +42,7 @@ internal sealed class PeerQueue(QueueBudget room)
     private long _bytes;
 
     // The bytes that are queued, plus those that were taken and not yet returned.
-    private long _held;
+    private long _reservedBytes;
     private bool _isClosed;
 
     /// <summary>The approximate size of the queued messages.</summary>
@@ -54,8 +54,10 @@ internal sealed class PeerQueue(QueueBudget room)
         get
         {
             lock (_lock)
-                return (_areMessagesDue && _portions.Count > 0) || _appliedIsNew.Count > 0 || _notices.Count > 0 || _repairs.Count > 0
+            {
+                return (_areMessagesDue && _portions.Count > 0) || _groupsWithNewProgress.Count > 0 || _notices.Count > 0 || _repairs.Count > 0
                     || _attestations.Count > 0 || _datagrams.Count > 0 || _isStatementDue || _mustKeepAlive;
+            }
         }
     }
 
@@ -72,10 +74,10 @@ internal sealed class PeerQueue(QueueBudget room)
         int bytes = FrameBuffer.BytesOf(message);
         lock (_lock)
         {
-            if (_isClosed || !room.TryTake(_held, bytes))
+            if (_isClosed || !budget.TryReserve(_reservedBytes, bytes))
                 return false;
             _bytes += bytes;
-            _held += bytes;
+            _reservedBytes += bytes;
             // The messages that were due have been sent or dropped.
             if (_portions.Count == 0)
                 _areMessagesDue = false;
@@ -94,7 +96,7 @@ internal sealed class PeerQueue(QueueBudget room)
             if (_applied.TryGetValue(group, out LogIndex known) && known == applied)
                 return;
             _applied[group] = applied;
-            _appliedIsNew.Add(group);
+            _groupsWithNewProgress.Add(group);
         }
     }
 
@@ -160,9 +162,9 @@ internal sealed class PeerQueue(QueueBudget room)
     {
         lock (_lock)
         {
-            bool mustState = _isStatementDue;
+            bool wasDue = _isStatementDue;
             _isStatementDue = false;
-            return mustState;
+            return wasDue;
         }
     }
 
@@ -223,11 +225,11 @@ internal sealed class PeerQueue(QueueBudget room)
             _bytes = 0;
             _progress.Clear();
             // Check the count first, because enumerating a sorted set allocates.
-            if (_appliedIsNew.Count > 0)
+            if (_groupsWithNewProgress.Count > 0)
             {
-                foreach (GroupId group in _appliedIsNew)
+                foreach (GroupId group in _groupsWithNewProgress)
                     _progress.Add((group, _applied[group]));
-                _appliedIsNew.Clear();
+                _groupsWithNewProgress.Clear();
             }
             progress = _progress;
             notices = [.. _notices.Values];
@@ -237,11 +239,11 @@ internal sealed class PeerQueue(QueueBudget room)
     }
 
     /// <summary>Returns a portion that was sent or discarded.</summary>
-    public void GiveBack(FrameBuffer portion)
+    public void Return(FrameBuffer portion)
     {
         lock (_lock)
         {
-            GiveRoomBack(portion.MessageBytes);
+            ReleaseBudget(portion.MessageBytes);
             portion.Clear();
             if (_spares.Count < SparesMax)
                 _spares.Push(portion);
@@ -249,10 +251,10 @@ internal sealed class PeerQueue(QueueBudget room)
     }
 
     /// <summary>Queues all progress again for a new connection, because it may never have arrived.</summary>
-    public void RepeatApplied()
+    public void ResendProgress()
     {
         lock (_lock)
-            _appliedIsNew.UnionWith(_applied.Keys);
+            _groupsWithNewProgress.UnionWith(_applied.Keys);
     }
 
     /// <summary>Drops the queued messages.</summary>
@@ -261,7 +263,7 @@ internal sealed class PeerQueue(QueueBudget room)
         lock (_lock)
         {
             _portions.Clear();
-            GiveRoomBack(_bytes);
+            ReleaseBudget(_bytes);
             _bytes = 0;
         }
     }
@@ -272,19 +274,19 @@ internal sealed class PeerQueue(QueueBudget room)
         lock (_lock)
         {
             _portions.Clear();
-            GiveRoomBack(_held);
+            ReleaseBudget(_reservedBytes);
             _bytes = 0;
             _isClosed = true;
         }
     }
 
     // Close has already released the budget of the portions that were taken before it.
-    private void GiveRoomBack(long bytes)
+    private void ReleaseBudget(long bytes)
     {
         if (_isClosed)
             return;
-        _held -= bytes;
-        room.Give(bytes);
+        _reservedBytes -= bytes;
+        budget.Release(bytes);
     }
 
     private void BeginPortion()

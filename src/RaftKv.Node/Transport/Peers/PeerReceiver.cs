@@ -6,7 +6,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Transport;
 
 /// <summary>Reads one peer's frames after the handshake, and delivers the messages of each read as one batch.</summary>
-internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Connection connection, ITransportReceiver receiver)
+internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, PeerConnection connection, ITransportReceiver receiver)
 {
     private const int KeptBytesMax = 1024 * 1024;
 
@@ -14,40 +14,40 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
     private const int ProgressBytesMin = 32 * 1024;
 
     private readonly List<(GroupId Group, LogIndex Applied)> _progress = [];
-    private byte[] _restored = [];
+    private byte[] _decompressed = [];
 
     /// <summary>Runs until the connection ends. Returns <see cref="FrameStatus.NeedMore"/> if the peer closed it, and otherwise the error.</summary>
     public FrameStatus Run(CancellationToken stopping)
     {
         // Without a deadline, a frame with a corrupted length or lost bytes would swallow everything that follows it.
-        using Deadline deadline = new(options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
+        using ConnectionDeadline deadline = new(options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
         Keepalive? keepalive = connection.Format.HasKeepalive ? new Keepalive(connection, options.SilenceTimeout, SendKeepalive) : null;
         if (keepalive is not null)
-            connection.WhileReceiving(keepalive.Check);
+            connection.SetReceiveCallback(keepalive.Check);
         long bytesAtStart = 0;
         do
         {
-            ReadOnlySequence<byte> arrived = connection.Arrived.All;
+            ReadOnlySequence<byte> arrived = connection.Received.Unread;
             long length = arrived.Length;
             List<Message> messages = [];
             FrameStatus status = ReadFrames(ref arrived, messages);
-            long left = arrived.Length;
-            if (left < length)
-                receiver.Received(peer, length - left);
-            connection.Arrived.Take(length - left);
-            if (_restored.Length > KeptBytesMax)
-                _restored = [];
+            long remainingBytes = arrived.Length;
+            if (remainingBytes < length)
+                receiver.Received(peer, length - remainingBytes);
+            connection.Received.Consume(length - remainingBytes);
+            if (_decompressed.Length > KeptBytesMax)
+                _decompressed = [];
             // Stop the deadline: local processing does not count against it, and the next frame gets its own.
-            if (left < length && deadline.IsRunning)
+            if (remainingBytes < length && deadline.IsRunning)
                 deadline.Stop();
             if (messages.Count > 0)
                 Deliver(messages, keepalive, stopping);
             if (status != FrameStatus.NeedMore)
                 return status;
-            if (left > 0 && (!deadline.IsRunning || HasProgressed(bytesAtStart)))
+            if (remainingBytes > 0 && (!deadline.IsRunning || HasProgressed(bytesAtStart)))
             {
                 deadline.Start();
-                bytesAtStart = left;
+                bytesAtStart = remainingBytes;
             }
         }
         while (connection.Receive());
@@ -58,23 +58,23 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
     // hours.
     private bool HasProgressed(long bytesAtStart)
     {
-        ReadOnlySpan<byte> since = connection.Arrived.All.FirstSpan[(int)bytesAtStart..];
-        return since.Length >= ProgressBytesMin && !Frame.HoldsHeader(since, connection.Format);
+        ReadOnlySpan<byte> newBytes = connection.Received.Unread.FirstSpan[(int)bytesAtStart..];
+        return newBytes.Length >= ProgressBytesMin && !Frame.ContainsHeader(newBytes, connection.Format);
     }
 
     // Keep sending keepalives during back-pressure, so that the peer sees this member as slow and not as dead.
     private void Deliver(List<Message> messages, Keepalive? keepalive, CancellationToken stopping)
     {
-        Task room = receiver.ReceiveAsync(messages, stopping).AsTask();
-        while (keepalive is not null && !room.IsCompleted && Task.WaitAny([room], ConnectionStream.WaitMax) < 0)
+        Task delivery = receiver.ReceiveAsync(messages, stopping).AsTask();
+        while (keepalive is not null && !delivery.IsCompleted && Task.WaitAny([delivery], ConnectionStream.WaitMax) < 0)
             keepalive.SendIfDue();
-        room.GetAwaiter().GetResult();
+        delivery.GetAwaiter().GetResult();
     }
 
     private void SendKeepalive()
     {
         Span<byte> frame = stackalloc byte[Frame.HeaderBytes];
-        Frame.Seal(frame, FrameKind.Keepalive, connection.Format);
+        Frame.WriteHeader(frame, FrameKind.Keepalive, connection.Format);
         // Close the connection if the socket is full. A live peer reads continuously, so this one has gone.
         if (connection.TrySend(frame) < frame.Length)
             connection.Close("it does not read from the connection");
@@ -87,33 +87,33 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         {
             FrameStatus status =
                 Frame.TryRead(ref buffer, connection.Format, options.BodyBytesMax, out FrameKind kind, out ReadOnlySequence<byte> body);
-            if (status == FrameStatus.Done && !Take(kind, body.FirstSpan, messages))
+            if (status == FrameStatus.Done && !TryHandleFrame(kind, body.FirstSpan, messages))
                 status = FrameStatus.Malformed;
             if (status != FrameStatus.Done)
                 return status;
         }
     }
 
-    private bool Take(FrameKind kind, ReadOnlySpan<byte> body, List<Message> messages) => kind switch
+    private bool TryHandleFrame(FrameKind kind, ReadOnlySpan<byte> body, List<Message> messages) => kind switch
     {
-        FrameKind.Messages => TakeMessages(body, messages),
-        FrameKind.Progress => TakeProgress(body),
+        FrameKind.Messages => TryReadMessages(body, messages),
+        FrameKind.Progress => TryHandleProgress(body),
         FrameKind.Messages | FrameCompression.Flag when connection.Format.HasCompression
-            && FrameCompression.TryRestore(body, options.BodyBytesMax, ref _restored, out int length) =>
-            TakeMessages(_restored.AsSpan(0, length), messages),
-        FrameKind.Members => TakeMembers(body),
-        FrameKind.Repair => TakeRepair(body),
-        FrameKind.Attestation => TakeAttestation(body),
-        FrameKind.Datagram => TakeDatagram(body),
-        FrameKind.Statement => TakeStatement(body),
+            && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressed, out int length) =>
+            TryReadMessages(_decompressed.AsSpan(0, length), messages),
+        FrameKind.Members => TryHandleMembers(body),
+        FrameKind.Repair => TryHandleRepair(body),
+        FrameKind.Attestation => TryHandleAttestation(body),
+        FrameKind.Datagram => TryHandleDatagram(body),
+        FrameKind.Statement => TryHandleStatement(body),
         FrameKind.Keepalive => true,
         FrameKind.Repair | FrameCompression.Flag when connection.Format.HasCompression
-            && FrameCompression.TryRestore(body, options.BodyBytesMax, ref _restored, out int length) =>
-            TakeRepair(_restored.AsSpan(0, length)),
+            && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressed, out int length) =>
+            TryHandleRepair(_decompressed.AsSpan(0, length)),
         _ => false,
     };
 
-    private bool TakeMessages(ReadOnlySpan<byte> body, List<Message> messages)
+    private bool TryReadMessages(ReadOnlySpan<byte> body, List<Message> messages)
     {
         while (body.Length >= sizeof(uint))
         {
@@ -131,7 +131,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         return body.IsEmpty;
     }
 
-    private bool TakeProgress(ReadOnlySpan<byte> body)
+    private bool TryHandleProgress(ReadOnlySpan<byte> body)
     {
         if (!ProgressFrame.TryRead(body, _progress))
             return false;
@@ -140,7 +140,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         return true;
     }
 
-    private bool TakeMembers(ReadOnlySpan<byte> body)
+    private bool TryHandleMembers(ReadOnlySpan<byte> body)
     {
         if (MembersFrame.Decode(body) is not { } notice)
             return false;
@@ -148,7 +148,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         return true;
     }
 
-    private bool TakeRepair(ReadOnlySpan<byte> body)
+    private bool TryHandleRepair(ReadOnlySpan<byte> body)
     {
         if (RepairFrame.Decode(body) is not { } notice)
             return false;
@@ -156,7 +156,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         return true;
     }
 
-    private bool TakeAttestation(ReadOnlySpan<byte> body)
+    private bool TryHandleAttestation(ReadOnlySpan<byte> body)
     {
         if (AttestationFrame.Decode(body) is not { } notice)
             return false;
@@ -164,7 +164,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         return true;
     }
 
-    private bool TakeDatagram(ReadOnlySpan<byte> body)
+    private bool TryHandleDatagram(ReadOnlySpan<byte> body)
     {
         if (DatagramFrame.Decode(body) is not var (group, datagram))
             return false;
@@ -172,14 +172,14 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         return true;
     }
 
-    private bool TakeStatement(ReadOnlySpan<byte> body)
+    private bool TryHandleStatement(ReadOnlySpan<byte> body)
     {
-        if (!MemberStatement.TryRead(body, out MemberStatement? statement) || statement is null)
+        if (!MemberIdentityInfo.TryRead(body, out MemberIdentityInfo? statement) || statement is null)
             return false;
-        connection.PeerStatement = statement;
-        if (options.Register?.Judge(peer, statement) is not { } foreign)
+        connection.PeerIdentity = statement;
+        if (options.Register?.FindClusterMismatch(peer, statement) is not { } mismatch)
             return true;
-        connection.Close(foreign);
+        connection.Close(mismatch);
         return false;
     }
 }

@@ -21,7 +21,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     // Longer queues go to a thread that may block, so that the flushing thread is not delayed.
     private const int InlineBytesMax = 64 * 1024;
 
-    private const string Unneeded = "it is no longer needed";
+    private const string UnneededReason = "it is no longer needed";
 
     private readonly TcpTransportOptions _options;
     private readonly NodeId _peer;
@@ -31,9 +31,9 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private readonly Backoff _backoff;
     private readonly Connector _connector;
     private readonly WorkerPool _threads;
-    private readonly CancellationTokenSource _end = new();
-    private readonly Signal _retryNow = new();
-    private readonly Signal _drainEnded = new();
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly AutoResetSignal _retryNow = new();
+    private readonly AutoResetSignal _drainEnded = new();
     private volatile string? _outage;
     private long _outageSince;
     private bool _isOutageLogged;
@@ -43,9 +43,9 @@ internal sealed class PeerSender : IPoolWork, IDisposable
 
     // Held while Flush sends. Guards the five fields below; the first is also read without the lock. While a thread drains the queue, no other thread
     // touches the last three fields.
-    private readonly Lock _sending = new();
-    private volatile Connection? _connected;
-    private Connection? _drained;
+    private readonly Lock _sendLock = new();
+    private volatile PeerConnection? _connection;
+    private PeerConnection? _drainingConnection;
 
     // The buffers taken from the queue and not yet fully sent: progress and notice frames first, then portions. The first may be partly sent.
     private readonly Queue<FrameBuffer> _pending = new();
@@ -53,7 +53,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private int _sentBytes;
 
     public PeerSender(
-        TcpTransportOptions options, NodeId peer, EndPoint address, Connector connector, QueueBudget room, ITransportReceiver receiver,
+        TcpTransportOptions options, NodeId peer, EndPoint address, Connector connector, QueueBudget budget, ITransportReceiver receiver,
         WorkerPool threads)
     {
         _threads = threads;
@@ -61,9 +61,9 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         _peer = peer;
         Address = address;
         _receiver = receiver;
-        _queue = new PeerQueue(room);
+        _queue = new PeerQueue(budget);
         // Use real time and not the configured clock, which an application's test may never advance.
-        _commitDelay = new CommitDelay(ThreadTime.Instance, SendDelayed);
+        _commitDelay = new CommitDelay(ThreadTimeProvider.Instance, SendDelayed);
         _backoff = Backoff.ForMembers(options.Seed ^ (ulong)peer.Value);
         _connector = connector;
         _demand = new ConnectionDemand(options.IdleTimeout, options.Clock, () => threads.Add(Run));
@@ -76,21 +76,21 @@ internal sealed class PeerSender : IPoolWork, IDisposable
 
     /// <summary>The log formats that the peer reported on the current connection, or null while there is none.</summary>
     /// <remarks>Read without the lock, because a holder of the lock must check the queue again afterwards; see <see cref="Flush"/>.</remarks>
-    public LogFormatRange? Formats => _connected?.PeerFormats;
+    public LogFormatRange? Formats => _connection?.PeerFormats;
 
     /// <summary>The peer's process number on the current connection, or 0 if there is no connection or the peer sent none.</summary>
-    public long PeerRun => _connected?.PeerStatement?.Run ?? 0;
+    public long PeerProcessId => _connection?.PeerIdentity?.RunId ?? 0;
 
     /// <summary>Why the peer is unreachable. Null if it is reachable or that is not known yet.</summary>
     public string? Outage => _outage;
 
     /// <summary>Sends this member's updated statement, and closes the connection if the peer now turns out to belong to another cluster.</summary>
-    public void StateAnew()
+    public void ResendIdentity()
     {
         _queue.SetStatement();
         Flush();
-        if (_connected is { } connection && _options.Register?.Judge(_peer, connection.PeerStatement) is { } foreign)
-            connection.Close(foreign);
+        if (_connection is { } connection && _options.Register?.FindClusterMismatch(_peer, connection.PeerIdentity) is { } mismatch)
+            connection.Close(mismatch);
     }
 
     /// <summary>Called when <see cref="Formats"/> has changed, from the sender's thread.</summary>
@@ -100,62 +100,62 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     public Action Reconnected { private get; init; } = static () => { };
 
     /// <inheritdoc cref="ConnectionDemand.Begin"/>
-    public void Start(bool isStanding) => _demand.Begin(isStanding);
+    public void Start(bool isPermanent) => _demand.Begin(isPermanent);
 
     /// <summary>Queues a message. When the queue is full the message is dropped and the peer reported unreachable.</summary>
     public void Send(Message message)
     {
         if (!_queue.TryAdd(message))
             _receiver.PeerUnreachable(_peer);
-        else if (!_commitDelay.Delays(message))
+        else if (!_commitDelay.ShouldDelay(message))
             _queue.MakeDue();
-        _demand.Note();
+        _demand.MarkNeeded();
     }
 
     public void Announce(GroupId group, LogIndex applied) => _queue.SetApplied(group, applied);
 
-    public void Tell(MemberNotice notice)
+    public void Send(MemberNotice notice)
     {
         _queue.SetNotice(notice);
-        _demand.Note();
+        _demand.MarkNeeded();
     }
 
-    public void Tell(RepairNotice notice)
+    public void Send(RepairNotice notice)
     {
         _queue.SetRepair(notice);
-        _demand.Note();
+        _demand.MarkNeeded();
     }
 
-    public void Tell(AttestationNotice notice)
+    public void Send(AttestationNotice notice)
     {
         _queue.SetAttestation(notice);
-        _demand.Note();
+        _demand.MarkNeeded();
     }
 
-    public void Tell(GroupId group, ReadOnlyMemory<byte> datagram)
+    public void Send(GroupId group, ReadOnlyMemory<byte> datagram)
     {
         _queue.AddDatagram(group, datagram);
-        _demand.Note();
+        _demand.MarkNeeded();
     }
 
     /// <summary>Sends what is queued without ever waiting for the socket.</summary>
     public void Flush()
     {
         // The lock's holder checks the queue again after releasing it, so anything that another thread adds meanwhile is not missed.
-        while (_queue.IsDue && _sending.TryEnter())
+        while (_queue.IsDue && _sendLock.TryEnter())
         {
             try
             {
-                if (_connected is not { } connection || _drained is not null)
+                if (_connection is not { } connection || _drainingConnection is not null)
                     return;
                 if (_queue.Bytes <= InlineBytesMax && TrySendAtOnce(connection))
                     continue;
-                _drained = connection;
+                _drainingConnection = connection;
                 _threads.Add(this);
             }
             finally
             {
-                _sending.Exit();
+                _sendLock.Exit();
             }
         }
     }
@@ -168,16 +168,16 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     {
         _queue.Close();
         _commitDelay.Dispose();
-        _end.Cancel();
+        _stopping.Cancel();
     }
 
     /// <summary>Keeps the peer connected until this is disposed of, or until an on-demand connection has become idle.</summary>
     public void Run()
     {
-        using CancellationTokenRegistration wake = _end.Token.UnsafeRegister(static retry => ((Signal)retry!).Set(), _retryNow);
-        while (!_end.IsCancellationRequested)
+        using CancellationTokenRegistration wake = _stopping.Token.UnsafeRegister(static retry => ((AutoResetSignal)retry!).Set(), _retryNow);
+        while (!_stopping.IsCancellationRequested)
         {
-            if (_demand.IsOver)
+            if (_demand.HasExpired)
             {
                 _outage = null;
                 _demand.End();
@@ -185,18 +185,19 @@ internal sealed class PeerSender : IPoolWork, IDisposable
             }
             long begunAt = _options.Clock.GetTimestamp();
             string reason = ConnectAndSend();
-            if (_end.IsCancellationRequested || reason == Unneeded)
+            if (_stopping.IsCancellationRequested || reason == UnneededReason)
                 continue;
             _queue.Clear();
             if (_refusal is { IsPortClosed: true } && Inbound.MayBeGone)
                 _receiver.PeerGone(_peer);
-            NoteOutage(reason);
+            RecordOutage(reason);
             _receiver.PeerUnreachable(_peer);
             // The time that the attempt took counts toward the backoff.
             TimeSpan pause = _backoff.Next() - _options.Clock.GetElapsedTime(begunAt);
             if (pause <= TimeSpan.Zero)
                 continue;
-            using ITimer timer = _options.Clock.CreateTimer(static retry => ((Signal)retry!).Set(), _retryNow, pause, Timeout.InfiniteTimeSpan);
+            using ITimer timer = _options.Clock.CreateTimer(
+                static retry => ((AutoResetSignal)retry!).Set(), _retryNow, pause, Timeout.InfiniteTimeSpan);
             _retryNow.Wait();
         }
     }
@@ -204,7 +205,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     // Sends what Flush could not send without blocking.
     void IPoolWork.Run()
     {
-        Connection connection = _drained!;
+        PeerConnection connection = _drainingConnection!;
         try
         {
             Drain(connection);
@@ -213,18 +214,18 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         {
             connection.Close(e.Message);
         }
-        lock (_sending)
+        lock (_sendLock)
         {
-            _drained = null;
+            _drainingConnection = null;
             if (connection.CloseReason is not null)
-                _connected = null;
+                _connection = null;
         }
         _drainEnded.Set();
         Flush();
     }
 
     // With Peers, a joining replica rejects the others until it has learned of them. That is logged only if it persists.
-    private void NoteOutage(string reason)
+    private void RecordOutage(string reason)
     {
         if (reason != _outage)
             (_outageSince, _isOutageLogged) = (_options.Clock.GetTimestamp(), false);
@@ -242,12 +243,12 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     {
         try
         {
-            (Connection? connection, _refusal) = _connector.TryConnect(_peer, Address, ConnectionPurpose.Messages, _end.Token);
+            (PeerConnection? connection, _refusal) = _connector.TryConnect(_peer, Address, ConnectionPurpose.Messages, _stopping.Token);
             if (connection is null)
                 return _refusal!.Text;
-            using Connection owned = connection;
-            using CancellationTokenRegistration end =
-                _end.Token.UnsafeRegister(static ended => ((Connection)ended!).Close(Unneeded), connection);
+            using PeerConnection owned = connection;
+            using CancellationTokenRegistration registration =
+                _stopping.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(UnneededReason), connection);
             _options.Journal.PeerConnected(_peer, Address);
             _outage = null;
             _backoff.Reset();
@@ -261,46 +262,46 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         }
     }
 
-    private void Serve(Connection connection)
+    private void Serve(PeerConnection connection)
     {
         Keepalive? keepalive = connection.Format.HasKeepalive ? new Keepalive(connection, _options.SilenceTimeout, SendKeepalive) : null;
-        connection.WhileReceiving(() =>
+        connection.SetReceiveCallback(() =>
         {
-            if (_demand.IsOver)
-                connection.Close(Unneeded);
+            if (_demand.HasExpired)
+                connection.Close(UnneededReason);
             else
                 keepalive?.Check();
         });
         if (keepalive is null)
-            connection.ProbeByKernel(_options.SilenceTimeout);
+            connection.EnableTcpKeepalive(_options.SilenceTimeout);
         if (_wasConnected && keepalive is null)
             Reconnected();
         _wasConnected = true;
-        Connected(connection);
+        OnConnected(connection);
         FormatsChanged();
         Flush();
         string reason = WaitForClose(connection);
-        lock (_sending)
-            _connected = null;
+        lock (_sendLock)
+            _connection = null;
         // Closing fails any send in progress. Wait for its thread to finish.
         connection.Close(reason);
-        while (IsDrained())
+        while (IsDraining())
             _drainEnded.Wait();
         FormatsChanged();
     }
 
     // Returns why the connection ended.
-    private static string WaitForClose(Connection connection)
+    private static string WaitForClose(PeerConnection connection)
     {
         try
         {
             while (connection.Receive())
-                connection.Arrived.Take(connection.Arrived.All.Length);
+                connection.Received.Consume(connection.Received.Unread.Length);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
-            if (e.GetBaseException() is SocketException { SocketErrorCode: not SocketError.ConnectionReset } broken)
-                return broken.Message;
+            if (e.GetBaseException() is SocketException { SocketErrorCode: not SocketError.ConnectionReset } socketError)
+                return socketError.Message;
         }
         return "the peer closed the connection";
     }
@@ -317,41 +318,41 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         Flush();
     }
 
-    private bool IsDrained()
+    private bool IsDraining()
     {
-        lock (_sending)
-            return _drained is not null;
+        lock (_sendLock)
+            return _drainingConnection is not null;
     }
 
-    private void Connected(Connection connection)
+    private void OnConnected(PeerConnection connection)
     {
-        _queue.RepeatApplied();
-        lock (_sending)
+        _queue.ResendProgress();
+        lock (_sendLock)
         {
             // Drop the broken connection's pending buffers: they are in its format, and the first may have been partly sent.
             while (_pending.Count > 0)
                 RemoveFirstPending();
             _controlFrames = new FrameBuffer(connection.Format);
-            _connected = connection;
+            _connection = connection;
         }
     }
 
     // Returns false if the socket did not accept everything.
-    private bool TrySendAtOnce(Connection connection)
+    private bool TrySendAtOnce(PeerConnection connection)
     {
         TakeQueued();
         while (_pending.TryPeek(out FrameBuffer? first))
         {
-            Finish(first, connection);
+            EndFrame(first, connection);
             _sentBytes += connection.TrySend(first.Written.Span[_sentBytes..]);
             if (_sentBytes < first.Length)
                 return false;
-            Sent(first);
+            OnSent(first);
         }
         return !connection.HasUnsent;
     }
 
-    private void Drain(Connection connection)
+    private void Drain(PeerConnection connection)
     {
         // First send the bytes that TLS has accepted but the socket has not.
         connection.Send([]);
@@ -359,9 +360,9 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         {
             while (_pending.TryPeek(out FrameBuffer? first))
             {
-                Finish(first, connection);
+                EndFrame(first, connection);
                 connection.Send(first.Written.Span[_sentBytes..]);
-                Sent(first);
+                OnSent(first);
             }
             if (!_queue.IsDue)
                 return;
@@ -375,8 +376,8 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         IReadOnlyList<FrameBuffer> portions =
             _queue.Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> progress, out MemberNotice[] notices);
         // The statement goes first, so that the peer can check this member's cluster before it accepts the messages.
-        if (_queue.TakeStatement() && _controlFrames.Format.HasStatement && _options.Register is { } register)
-            MemberStatement.Add(_controlFrames, register.StatementTo(_peer));
+        if (_queue.TakeStatement() && _controlFrames.Format.HasIdentityInfo && _options.Register is { } register)
+            MemberIdentityInfo.Add(_controlFrames, register.IdentityInfoFor(_peer));
         if (progress.Count > 0)
             ProgressFrame.Add(_controlFrames, progress);
         foreach (MemberNotice notice in notices)
@@ -405,13 +406,13 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     }
 
     // Ending a frame takes time, so it is done only just before sending.
-    private void Finish(FrameBuffer frames, Connection connection)
+    private void EndFrame(FrameBuffer frames, PeerConnection connection)
     {
         if (frames.IsOpen)
             frames.End(FrameKind.Messages, connection.Format, _options.CompressFromBytes);
     }
 
-    private void Sent(FrameBuffer frames)
+    private void OnSent(FrameBuffer frames)
     {
         _receiver.Sent(_peer, frames.Length);
         RemoveFirstPending();
@@ -424,6 +425,6 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         if (first == _controlFrames)
             _controlFrames.Clear();
         else
-            _queue.GiveBack(first);
+            _queue.Return(first);
     }
 }

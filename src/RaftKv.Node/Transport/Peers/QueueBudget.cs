@@ -13,18 +13,18 @@ internal sealed class QueueBudget(long bytesMax)
     public long Used => Volatile.Read(ref _used);
 
     /// <summary>Sets the number of peers.</summary>
-    public void Share(int peers) => Volatile.Write(ref _peers, Math.Max(1, peers));
+    public void SetPeerCount(int peers) => Volatile.Write(ref _peers, Math.Max(1, peers));
 
     /// <summary>Reserves bytes for a queue, unless that would exceed its share.</summary>
-    /// <param name="own">The bytes that the queue already holds.</param>
+    /// <param name="queuedBytes">The bytes that the queue already holds.</param>
     /// <param name="bytes">The additional bytes.</param>
-    public bool TryTake(long own, long bytes)
+    public bool TryReserve(long queuedBytes, long bytes)
     {
-        if (own > 0 && own + bytes > bytesMax / Volatile.Read(ref _peers))
+        if (queuedBytes > 0 && queuedBytes + bytes > bytesMax / Volatile.Read(ref _peers))
             return false;
         Interlocked.Add(ref _used, bytes);
         return true;
     }
 
-    public void Give(long bytes) => Interlocked.Add(ref _used, -bytes);
+    public void Release(long bytes) => Interlocked.Add(ref _used, -bytes);
 }

@@ -9,7 +9,7 @@ internal sealed class RateLimit(long bytesPerSecond, TimeProvider time)
     private long _freeAt = time.GetTimestamp();
 
     /// <summary>Reserves bytes, and returns how long to wait before sending them.</summary>
-    public TimeSpan Take(int bytes)
+    public TimeSpan Reserve(int bytes)
     {
         if (bytesPerSecond == 0)
             return TimeSpan.Zero;

@@ -18,7 +18,7 @@ internal static class SnapshotChunk
     public static void Seal(Span<byte> frame, long offset, WireFormat format)
     {
         BinaryPrimitives.WriteInt64LittleEndian(frame[Frame.HeaderBytes..], offset);
-        Frame.Seal(frame, FrameKind.SnapshotChunk, format);
+        Frame.WriteHeader(frame, FrameKind.SnapshotChunk, format);
     }
 
     /// <summary>Returns the chunk's bytes, or null if the body is malformed or is not at the expected offset.</summary>

@@ -9,7 +9,7 @@ internal sealed class SnapshotFetches(
     TcpTransportOptions options, WorkerPool threads, Connector connector, Func<NodeId, EndPoint?> addressOf) : IDisposable
 {
     private readonly Lock _lock = new();
-    private readonly SortedList<GroupId, CancellationTokenSource> _stops = [];
+    private readonly SortedList<GroupId, CancellationTokenSource> _cancellations = [];
     private readonly StallTimeouts _timeouts = new(options.SnapshotStallTimeout);
     private bool _disposed;
 
@@ -21,7 +21,7 @@ internal sealed class SnapshotFetches(
             if (!_disposed)
             {
                 CancellationTokenSource stop = new();
-                _stops.Add(group, stop);
+                _cancellations.Add(group, stop);
                 SnapshotFetch fetch = new(options, connector, group, order, sink, addressOf, _timeouts);
                 threads.Add(() => Run(group, fetch, stop));
                 return;
@@ -34,7 +34,7 @@ internal sealed class SnapshotFetches(
     {
         lock (_lock)
         {
-            if (_stops.Remove(group, out CancellationTokenSource? stop))
+            if (_cancellations.Remove(group, out CancellationTokenSource? stop))
                 stop.Cancel();
         }
     }
@@ -45,9 +45,9 @@ internal sealed class SnapshotFetches(
         lock (_lock)
         {
             _disposed = true;
-            foreach (CancellationTokenSource stop in _stops.Values)
+            foreach (CancellationTokenSource stop in _cancellations.Values)
                 stop.Cancel();
-            _stops.Clear();
+            _cancellations.Clear();
         }
     }
 
@@ -56,8 +56,8 @@ internal sealed class SnapshotFetches(
         fetch.Run(stop.Token);
         lock (_lock)
         {
-            if (_stops.TryGetValue(group, out CancellationTokenSource? present) && present == stop)
-                _stops.Remove(group);
+            if (_cancellations.TryGetValue(group, out CancellationTokenSource? current) && current == stop)
+                _cancellations.Remove(group);
         }
     }
 }

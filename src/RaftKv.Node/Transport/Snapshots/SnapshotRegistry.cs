@@ -18,18 +18,18 @@ internal sealed class SnapshotRegistry(ISnapshotSource source, TcpTransportOptio
     {
         (NodeId, GroupId) key = (peer, request.Group);
         Slot slot = new(options.Clock.GetTimestamp()) { Owner = owner };
-        Slot? former;
+        Slot? previous;
         lock (_gate)
         {
-            if (_slots.TryGetValue(key, out former) && TakeOver(former, request, owner) is { } kept)
-                return kept;
-            if (former is null)
-                MakeRoom(slot);
+            if (_slots.TryGetValue(key, out previous) && TakeOver(previous, request, owner) is { } existing)
+                return existing;
+            if (previous is null)
+                EnsureCapacity(slot);
             _slots[key] = slot;
         }
         try
         {
-            former?.Dispose();
+            previous?.Dispose();
             return source.Open(request.Group, request.AtLeast) is { } reader ? Admit(slot, new SnapshotSession(reader), owner) : null;
         }
         finally
@@ -46,7 +46,7 @@ internal sealed class SnapshotRegistry(ISnapshotSource source, TcpTransportOptio
     }
 
     /// <summary>Keeps a snapshot open for a while after its connection has broken, unless another connection has taken it over.</summary>
-    public void Keep(NodeId peer, GroupId group, object owner)
+    public void KeepForResume(NodeId peer, GroupId group, object owner)
     {
         lock (_gate)
         {
@@ -95,8 +95,8 @@ internal sealed class SnapshotRegistry(ISnapshotSource source, TcpTransportOptio
             Monitor.Wait(_gate);
         RequireOwner(slot, owner);
         slot.Session?.TakeOver(owner);
-        return slot.Session is { Description: var kept } session && kept.Position >= request.AtLeast
-            && (isNew || (request.Held.Bytes > 0 && kept.Id == request.Held.Id)) ? session : null;
+        return slot.Session is { Description: var existing } session && existing.Position >= request.AtLeast
+            && (isNew || (request.Received.Bytes > 0 && existing.Id == request.Received.Id)) ? session : null;
     }
 
     private SnapshotSession Admit(Slot slot, SnapshotSession session, object owner)
@@ -105,7 +105,7 @@ internal sealed class SnapshotRegistry(ISnapshotSource source, TcpTransportOptio
         {
             try
             {
-                MakeRoom(slot);
+                EnsureCapacity(slot);
             }
             catch
             {
@@ -123,17 +123,18 @@ internal sealed class SnapshotRegistry(ISnapshotSource source, TcpTransportOptio
     {
         lock (_gate)
         {
-            if (slot.Owner is null && _slots.TryGetValue(key, out Slot? present) && present == slot)
+            if (slot.Owner is null && _slots.TryGetValue(key, out Slot? current) && current == slot)
                 Remove(key, slot);
         }
     }
 
     // At the limit, evicts a snapshot that is only waiting for its member to reconnect. A snapshot that is slow to open does not count until it is
     // open, because a few of them would otherwise stop the transfers of all groups.
-    private void MakeRoom(Slot own)
+    private void EnsureCapacity(Slot newSlot)
     {
-        bool Counts(Slot slot) => slot != own && (slot.Session is not null || options.Clock.GetElapsedTime(slot.BegunAt) < options.SilenceTimeout);
-        if (_slots.Values.Count(Counts) < options.SnapshotStreamsMax)
+        bool CountsTowardLimit(Slot slot) =>
+            slot != newSlot && (slot.Session is not null || options.Clock.GetElapsedTime(slot.BegunAt) < options.SilenceTimeout);
+        if (_slots.Values.Count(CountsTowardLimit) < options.SnapshotStreamsMax)
             return;
         foreach (((NodeId, GroupId) key, Slot slot) in _slots)
         {

@@ -6,10 +6,10 @@ namespace RaftKv.Node.Transport;
 /// <summary>The body of <see cref="FrameKind.SnapshotRequest"/>: the group, and the part of its snapshot that the requester already has.</summary>
 /// <param name="Group">The group.</param>
 /// <param name="AtLeast">The position that the snapshot must include.</param>
-/// <param name="Held">The part that remains from an earlier attempt. Its byte count is 0 if there is none.</param>
-/// <param name="HeldChecksum">CRC-32C of that part.</param>
+/// <param name="Received">The part that remains from an earlier attempt. Its byte count is 0 if there is none.</param>
+/// <param name="ReceivedChecksum">CRC-32C of that part.</param>
 /// <remarks><code>group: 8, term: 8, index: 8, identity held: 8, bytes held: 8, checksum of them: 4</code></remarks>
-internal readonly record struct SnapshotRequest(GroupId Group, LogPosition AtLeast, SnapshotHolding Held, uint HeldChecksum)
+internal readonly record struct SnapshotRequest(GroupId Group, LogPosition AtLeast, SnapshotHolding Received, uint ReceivedChecksum)
 {
     private const int BodyBytes = 44;
 
@@ -19,9 +19,9 @@ internal readonly record struct SnapshotRequest(GroupId Group, LogPosition AtLea
         BinaryPrimitives.WriteInt64LittleEndian(body, Group.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), AtLeast.Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(16), AtLeast.Index.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(24), Held.Id);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(32), Held.Bytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(body.AsSpan(40), HeldChecksum);
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(24), Received.Id);
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(32), Received.Bytes);
+        BinaryPrimitives.WriteUInt32LittleEndian(body.AsSpan(40), ReceivedChecksum);
         return body;
     }
 
@@ -33,13 +33,13 @@ internal readonly record struct SnapshotRequest(GroupId Group, LogPosition AtLea
         long group = BinaryPrimitives.ReadInt64LittleEndian(body);
         long term = BinaryPrimitives.ReadInt64LittleEndian(body[8..]);
         long index = BinaryPrimitives.ReadInt64LittleEndian(body[16..]);
-        long heldBytes = BinaryPrimitives.ReadInt64LittleEndian(body[32..]);
-        if (group < 0 || term < 0 || index < 0 || heldBytes < 0)
+        long receivedBytes = BinaryPrimitives.ReadInt64LittleEndian(body[32..]);
+        if (group < 0 || term < 0 || index < 0 || receivedBytes < 0)
             return null;
         return new SnapshotRequest(
             new GroupId(group),
             new LogPosition(new Term(term), new LogIndex(index)),
-            new SnapshotHolding(BinaryPrimitives.ReadInt64LittleEndian(body[24..]), heldBytes),
+            new SnapshotHolding(BinaryPrimitives.ReadInt64LittleEndian(body[24..]), receivedBytes),
             BinaryPrimitives.ReadUInt32LittleEndian(body[40..]));
     }
 }

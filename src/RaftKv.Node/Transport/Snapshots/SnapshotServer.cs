@@ -9,10 +9,10 @@ internal sealed class SnapshotServer : IDisposable
     // At least this many bytes must be sent within each stall timeout.
     private const int ProgressBytes = 64 * 1024;
 
-    private const string Stalled = "it did not read the state that it requested";
+    private const string StalledReason = "it did not read the state that it requested";
 
     private readonly TcpTransportOptions _options;
-    private readonly SnapshotRegistry? _shelf;
+    private readonly SnapshotRegistry? _registry;
     private readonly RateLimit _rate;
     private readonly StallTimeouts _timeouts;
 
@@ -22,31 +22,31 @@ internal sealed class SnapshotServer : IDisposable
         _timeouts = new StallTimeouts(options.SnapshotStallTimeout);
         _rate = new RateLimit(options.SnapshotBytesPerSecondMax, options.Clock);
         if (options.Snapshots is { } source)
-            _shelf = new SnapshotRegistry(source, options);
+            _registry = new SnapshotRegistry(source, options);
     }
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
-    public string Serve(Connection connection, NodeId peer, CancellationToken stopping)
+    public string Serve(PeerConnection connection, NodeId peer, CancellationToken stopping)
     {
-        using Deadline patience = new(_options.Clock, connection, _options.SnapshotStallTimeout, Stalled);
-        patience.Start();
+        using ConnectionDeadline deadline = new(_options.Clock, connection, _options.SnapshotStallTimeout, StalledReason);
+        deadline.Start();
         FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out byte[] body);
         if (status != FrameStatus.Done)
             return FrameReader.Describe(status);
         if (kind != FrameKind.SnapshotRequest || SnapshotRequest.Decode(body) is not { } request)
             return FrameReader.Describe(FrameStatus.Malformed);
-        patience.Stop();
+        deadline.Stop();
         return Serve(connection, peer, request, stopping);
     }
 
-    public void Dispose() => _shelf?.Dispose();
+    public void Dispose() => _registry?.Dispose();
 
-    private string Serve(Connection connection, NodeId peer, SnapshotRequest request, CancellationToken stopping)
+    private string Serve(PeerConnection connection, NodeId peer, SnapshotRequest request, CancellationToken stopping)
     {
         SnapshotSession? session;
         try
         {
-            session = _shelf?.Open(peer, request, connection);
+            session = _registry?.Open(peer, request, connection);
         }
         catch (Exception e)
         {
@@ -55,40 +55,41 @@ internal sealed class SnapshotServer : IDisposable
         }
         if (session is null)
             return Refuse(connection, $"there is no state here that includes {request.AtLeast}");
-        using Deadline patience = new(_options.Clock, connection, _timeouts.Of(request.Group), Stalled);
+        using ConnectionDeadline deadline = new(_options.Clock, connection, _timeouts.GetTimeout(request.Group), StalledReason);
         try
         {
-            Send(connection, session, request, patience, stopping);
+            Send(connection, session, request, deadline, stopping);
             FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out _);
             if (status == FrameStatus.Done && kind == FrameKind.SnapshotDone)
             {
-                _shelf!.Close(peer, request.Group, connection);
+                _registry!.Close(peer, request.Group, connection);
                 _timeouts.Completed(request.Group);
             }
             else if (!stopping.IsCancellationRequested)
             {
-                patience.Stop();
+                deadline.Stop();
                 Verify(session, connection);
             }
             return "";
         }
         catch (SnapshotRefusedException e)
         {
-            _shelf!.Close(peer, request.Group, connection);
+            _registry!.Close(peer, request.Group, connection);
             return Refuse(connection, e.Message);
         }
         finally
         {
-            if (connection.CloseReason == Stalled)
+            if (connection.CloseReason == StalledReason)
                 _timeouts.Stalled(request.Group);
-            _shelf!.Keep(peer, request.Group, connection);
+            _registry!.KeepForResume(peer, request.Group, connection);
         }
     }
 
-    private void Send(Connection connection, SnapshotSession session, SnapshotRequest request, Deadline patience, CancellationToken stopping)
+    private void Send(
+        PeerConnection connection, SnapshotSession session, SnapshotRequest request, ConnectionDeadline deadline, CancellationToken stopping)
     {
-        long offset = session.Resume(request.Held, request.HeldChecksum);
-        patience.Start();
+        long offset = session.Resume(request.Received, request.ReceivedChecksum);
+        deadline.Start();
         FrameBuffer frames = new(connection.Format);
         frames.Add(FrameKind.SnapshotHead, new SnapshotHead(session.Description, offset).Encode());
         connection.Send(frames.Written.Span);
@@ -96,29 +97,29 @@ internal sealed class SnapshotServer : IDisposable
         while (true)
         {
             // Time spent reading and throttling does not count against the receiver.
-            patience.Stop();
+            deadline.Stop();
             int count = Read(session, connection, offset, frame.AsSpan(SnapshotChunk.PrefixBytes));
             if (count == 0)
                 break;
-            if (_rate.Take(count) is var wait && wait > TimeSpan.Zero)
+            if (_rate.Reserve(count) is var wait && wait > TimeSpan.Zero)
                 Pause.For(wait, _options.Clock, stopping);
             Span<byte> filled = frame.AsSpan(0, SnapshotChunk.PrefixBytes + count);
             SnapshotChunk.Seal(filled, offset, connection.Format);
             for (int at = 0; at < filled.Length; at += ProgressBytes)
             {
-                patience.Start();
+                deadline.Start();
                 connection.Send(filled[at..Math.Min(filled.Length, at + ProgressBytes)]);
             }
             offset += count;
         }
-        patience.Start();
+        deadline.Start();
         frames.Clear();
         frames.Add(FrameKind.SnapshotEnd, session.End!.Value.Encode());
         connection.Send(frames.Written.Span);
     }
 
     // Checks the local state for damage. Pages are sent unchecked, and the receiver closes the connection without a response if one is damaged.
-    private static void Verify(SnapshotSession session, Connection owner)
+    private static void Verify(SnapshotSession session, PeerConnection owner)
     {
         try
         {
@@ -130,7 +131,7 @@ internal sealed class SnapshotServer : IDisposable
         }
     }
 
-    private static int Read(SnapshotSession session, Connection owner, long offset, Span<byte> chunk)
+    private static int Read(SnapshotSession session, PeerConnection owner, long offset, Span<byte> chunk)
     {
         int? count;
         try
@@ -144,7 +145,7 @@ internal sealed class SnapshotServer : IDisposable
         return count ?? throw new SnapshotRefusedException("another connection replaced this one");
     }
 
-    private static string Refuse(Connection connection, string reason)
+    private static string Refuse(PeerConnection connection, string reason)
     {
         Refusal.Send(connection, connection.Format, reason);
         return reason;

@@ -23,17 +23,17 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
     public void TakeOver(object owner) => _owner = owner;
 
     /// <summary>Returns the offset to resume from: the end of the receiver's bytes if they are a prefix of this snapshot, and otherwise 0.</summary>
-    public long Resume(SnapshotHolding held, uint checksum)
+    public long Resume(SnapshotHolding received, uint checksum)
     {
-        if (held.Id != Description.Id || held.Bytes == 0)
+        if (received.Id != Description.Id || received.Bytes == 0)
             return 0;
         lock (_lock)
         {
-            if (End is { } end && end.Length == held.Bytes)
-                return end.Checksum == checksum ? held.Bytes : 0;
-            long chunks = held.Bytes / SnapshotChunk.BytesMax;
-            bool isKnown = held.Bytes % SnapshotChunk.BytesMax == 0 && chunks <= _checksums.Count;
-            return isKnown && _checksums[(int)chunks - 1] == checksum ? held.Bytes : 0;
+            if (End is { } end && end.Length == received.Bytes)
+                return end.Checksum == checksum ? received.Bytes : 0;
+            long chunks = received.Bytes / SnapshotChunk.BytesMax;
+            bool isKnown = received.Bytes % SnapshotChunk.BytesMax == 0 && chunks <= _checksums.Count;
+            return isKnown && _checksums[(int)chunks - 1] == checksum ? received.Bytes : 0;
         }
     }
 

@@ -8,18 +8,18 @@ namespace RaftKv.Node.Transport;
 /// The stall timeouts of the groups' snapshot transfers. A slow state machine looks like a hung one, so a transfer that stalls is cancelled, but the
 /// next one waits twice as long. Some transfer therefore outlasts any delay. Thread-safe.
 /// </summary>
-internal sealed class StallTimeouts(TimeSpan first)
+internal sealed class StallTimeouts(TimeSpan initialTimeout)
 {
     // Timers accept no more than 49 days.
-    private static readonly TimeSpan Longest = TimeSpan.FromDays(49);
+    private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
 
     private readonly ConcurrentDictionary<GroupId, long> _stalls = new();
 
-    public TimeSpan Of(GroupId group) => Backoff.Delay(first, Longest, 1 + _stalls.GetValueOrDefault(group));
+    public TimeSpan GetTimeout(GroupId group) => Backoff.Delay(initialTimeout, TimeoutMax, 1 + _stalls.GetValueOrDefault(group));
 
     public void Stalled(GroupId group)
     {
-        if (first != Timeout.InfiniteTimeSpan)
+        if (initialTimeout != Timeout.InfiniteTimeSpan)
             _stalls.AddOrUpdate(group, 1, static (_, stalls) => stalls + 1);
     }
 

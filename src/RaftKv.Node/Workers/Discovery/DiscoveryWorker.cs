@@ -12,19 +12,19 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Runs a node's <see cref="PeerFinder"/> with real sockets, DNS, files and time. Thread-safe.</summary>
-internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
+internal sealed class DiscoveryWorker : IPeerFinderHost, IProbeReceiver
 {
     private readonly Lock _lock = new();
     private readonly RaftNodeOptions _options;
     private readonly IStorageDirectory _directory;
     private readonly HostServices _host;
     private readonly ClusterConflicts _conflicts;
-    private readonly PeerLookUp _lookUp;
-    private readonly PeerReport? _bound;
+    private readonly PeerResolver _lookUp;
+    private readonly PeerReport? _binding;
 
     // Probes and lookups block, so each runs on a thread that exits afterwards.
     private readonly WorkerPool _threads;
-    private DiscoveredNode? _node;
+    private DiscoveryContext? _node;
 
     // Null before Start and after Stop.
     private volatile PeerFinder? _finder;
@@ -34,39 +34,40 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
     public DiscoveryWorker(RaftNodeOptions options, IStorageDirectory directory, Socket? listener, HostServices host, ClusterConflicts conflicts)
     {
         (_options, _directory, _host, _conflicts) = (options, directory, host, conflicts);
-        IPEndPoint? listens = (IPEndPoint?)listener?.LocalEndPoint;
-        bool isDual = listener is { AddressFamily: AddressFamily.InterNetworkV6, DualMode: true } && listens!.Address.Equals(IPAddress.IPv6Any);
-        EndPoint? own = options.Address ?? (listens is null || PeerList.IsAny(listens.Address) ? null : listens);
-        Address = own is null ? "" : MemberEndPoint.Format(own);
-        _lookUp = new PeerLookUp(options.PeerSource ?? options.PeerList!, isDual ? null : listens?.AddressFamily, host.Time);
-        _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", Contacts.CountMax) { IdleMax = 0 };
-        _bound = BindingFile.Read(directory);
+        IPEndPoint? listenEndPoint = (IPEndPoint?)listener?.LocalEndPoint;
+        bool isDual = listener is { AddressFamily: AddressFamily.InterNetworkV6, DualMode: true }
+            && listenEndPoint!.Address.Equals(IPAddress.IPv6Any);
+        EndPoint? localAddress = options.Address ?? (listenEndPoint is null || PeerList.IsWildcard(listenEndPoint.Address) ? null : listenEndPoint);
+        Address = localAddress is null ? "" : MemberEndPoint.Format(localAddress);
+        _lookUp = new PeerResolver(options.PeerSource ?? options.PeerList!, isDual ? null : listenEndPoint?.AddressFamily, host.Time);
+        _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", PeerContacts.CountMax) { IdleMax = 0 };
+        _binding = BindingFile.Read(directory);
     }
 
     /// <inheritdoc cref="PeerFinderOptions.Address"/>
     public string Address { get; }
 
-    /// <inheritdoc cref="PeerFinder.Waiting"/>
-    public string Waiting => _finder?.Waiting ?? "";
+    /// <inheritdoc cref="PeerFinder.WaitReason"/>
+    public string WaitReason => _finder?.WaitReason ?? "";
 
-    RaftStatus IPeerPort.Status => Group.Status.Raft;
+    RaftStatus IPeerFinderHost.Status => Group.Status.Raft;
 
-    bool IPeerPort.IsRepairing => Group.Status is { IsRepairing: true } or { IsRebuilding: true };
+    bool IPeerFinderHost.IsRepairing => Group.Status is { IsRepairing: true } or { IsRebuilding: true };
 
-    bool IPeerPort.HasCommittedIdentity => _node!.HasCommittedIdentity();
+    bool IPeerFinderHost.HasCommittedIdentity => _node!.HasCommittedIdentity();
 
-    long IPeerPort.Disk => _node!.Disk();
+    long IPeerFinderHost.Incarnation => _node!.Incarnation();
 
     private IHostedGroup Group => _node!.Group;
 
-    public void Start(DiscoveredNode node)
+    public void Start(DiscoveryContext node)
     {
         PeerFinderOptions options = new()
         {
             Self = _options.NodeId,
-            Run = ThreadScheduler.Instance.NextRandom(),
+            RunId = ThreadScheduler.Instance.NextRandom(),
             Voters = _options.Voters,
-            MayFound = _options.MayFound,
+            MayBootstrap = _options.MayFound,
             ListedPeers = _options.PeerSource is null ? _options.PeerList!.Entries.Count : 0,
             Zone = _options.Zone,
             Ordinal = HostOrdinal.Of(Environment.MachineName),
@@ -74,11 +75,11 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
             ActivatesFormats = _options.ActivatesFormats,
             Address = Address,
             IsAddressConfigured = _options.Address is not null,
-            Bound = _bound,
+            StoredBinding = _binding,
         };
         _node = node;
         _finder = new PeerFinder(options, this, new SplittableRandom((ulong)ThreadScheduler.Instance.NextRandom()));
-        Use(static finder => finder.Work());
+        WithFinder(static finder => finder.Step());
     }
 
     /// <summary>Called on the timer's thread, which must not block.</summary>
@@ -88,14 +89,14 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
         {
             _host.WorkThreads.Add(() =>
             {
-                Use(static finder => finder.Tick());
+                WithFinder(static finder => finder.Tick());
                 Volatile.Write(ref _isTicking, 0);
             });
         }
     }
 
     /// <inheritdoc cref="PeerFinder.Stop"/>
-    public void BeginStop() => Use(static finder => finder.Stop());
+    public void BeginStop() => WithFinder(static finder => finder.Stop());
 
     /// <summary>After this returns, no file is written and no probe is started. A hung lookup is abandoned on its thread.</summary>
     public void Stop()
@@ -105,75 +106,76 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
         _ = _threads.StopAsync();
     }
 
-    /// <inheritdoc cref="PeerFinder.Knocked"/>
-    public void Knocked(NodeId node, EndPoint address) => Use(finder => finder.Knocked(node, MemberEndPoint.Format(address)));
+    /// <inheritdoc cref="PeerFinder.OnUnknownPeerConnected"/>
+    public void OnNonPeerConnected(NodeId node, EndPoint address) =>
+        WithFinder(finder => finder.OnUnknownPeerConnected(node, MemberEndPoint.Format(address)));
 
-    public PeerReport? Answer(PeerReport question, string own)
+    public PeerReport? RespondToProbe(PeerReport request, string ownAddress)
     {
-        PeerReport? answer = null;
-        Use(finder => answer = finder.Answer(question, own));
-        return answer;
+        PeerReport? response = null;
+        WithFinder(finder => response = finder.RespondToProbe(request, ownAddress));
+        return response;
     }
 
-    bool IPeerPort.IsConnected(NodeId peer) => _node!.Transport.PeerFormats.ContainsKey(peer);
+    bool IPeerFinderHost.IsConnected(NodeId peer) => _node!.Transport.PeerFormats.ContainsKey(peer);
 
-    void IPeerPort.LookUp() => _threads.Add(() =>
+    void IPeerFinderHost.LookUp() => _threads.Add(() =>
     {
         (IReadOnlyList<string> addresses, string failure) = _lookUp.Find(_node!.Stopping);
-        Use(finder => finder.Found(addresses, failure));
+        WithFinder(finder => finder.OnLookupCompleted(addresses, failure));
     });
 
-    void IPeerPort.Ask(string address, PeerReport question) => _threads.Add(() =>
+    void IPeerFinderHost.SendProbe(string address, PeerReport request) => _threads.Add(() =>
     {
-        (PeerReport? answer, string text) = _node!.Transport.Probes.Ask(EndPointOf(address), question, _node.Stopping);
-        Use(finder =>
+        (PeerReport? response, string text) = _node!.Transport.Probes.Probe(EndPointOf(address), request, _node.Stopping);
+        WithFinder(finder =>
         {
-            if (answer is null)
-                finder.Unanswered(address, text);
+            if (response is null)
+                finder.OnProbeFailed(address, text);
             else
-                finder.Answered(address, answer, text);
+                finder.OnProbeResponse(address, response, text);
         });
     });
 
-    void IPeerPort.Bind(PeerReport own) => BindingFile.Write(_directory, own);
+    void IPeerFinderHost.Bind(PeerReport report) => BindingFile.Write(_directory, report);
 
-    void IPeerPort.Bootstrap(Configuration founding) => _host.WorkThreads.Add(() => _node!.Post(new BootstrapInput(founding)));
+    void IPeerFinderHost.Bootstrap(Configuration proposal) => _host.WorkThreads.Add(() => _node!.Post(new BootstrapInput(proposal)));
 
-    void IPeerPort.Change(MembershipChange change) => _ = _host.WorkThreads.RunAsync(async () =>
+    void IPeerFinderHost.Change(MembershipChange change) => _ = _host.WorkThreads.RunAsync(async () =>
     {
         // A failure is safe to ignore: a replica that was not added asks again, and an unrecorded address is discovered again.
         Task changed = Group.ChangeAsync(change);
         await changed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        Use(finder => finder.ChangeEnded(changed.IsCompletedSuccessfully));
+        WithFinder(finder => finder.ChangeEnded(changed.IsCompletedSuccessfully));
     });
 
-    void IPeerPort.Connect(IReadOnlyDictionary<NodeId, string> peers) =>
+    void IPeerFinderHost.Connect(IReadOnlyDictionary<NodeId, string> peers) =>
         _node!.Transport.UpdatePeers(peers.ToDictionary(static peer => peer.Key, static peer => EndPointOf(peer.Value)));
 
-    void IPeerPort.Tell(DiscoveryEvent happening, string sentence)
+    void IPeerFinderHost.Log(DiscoveryEvent kind, string message)
     {
-        if (happening == DiscoveryEvent.Decided)
-            DiscoveryLog.Decided(_host.Logger, _options.NodeId, sentence);
+        if (kind == DiscoveryEvent.Decided)
+            DiscoveryLog.Decided(_host.Logger, _options.NodeId, message);
         else
-            DiscoveryLog.Waits(_host.Logger, _options.NodeId, sentence);
+            DiscoveryLog.Waits(_host.Logger, _options.NodeId, message);
     }
 
-    void IPeerPort.ReportClusters(PeerReport one, PeerReport other) => _conflicts.ReportClusters(one, other);
+    void IPeerFinderHost.ReportClusterMismatch(PeerReport first, PeerReport other) => _conflicts.ReportClusters(first, other);
 
-    void IPeerPort.ReportDuplicate(PeerReport other) => _conflicts.ReportDuplicate($"the other one is at {other.Address}", isProbed: true);
+    void IPeerFinderHost.ReportDuplicate(PeerReport other) => _conflicts.ReportDuplicate($"the other one is at {other.Address}", isProbed: true);
 
     private static EndPoint EndPointOf(string address) =>
         MemberEndPoint.TryParse(address, out EndPoint? parsed) ? parsed : throw new FormatException($"'{address}' is not a valid member address.");
 
     // An exception means that the binding could not be written, or a bug. It stops the node but not the process.
-    private void Use(Action<PeerFinder> act)
+    private void WithFinder(Action<PeerFinder> action)
     {
         lock (_lock)
         {
             try
             {
                 if (_finder is { } finder)
-                    act(finder);
+                    action(finder);
             }
             catch (Exception e)
             {

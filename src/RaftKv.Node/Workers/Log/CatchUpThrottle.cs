@@ -22,14 +22,14 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
     private long _freeAt = time.GetTimestamp();
 
     /// <summary>Records bytes that the log has written for any group.</summary>
-    public void Wrote(long bytes)
+    public void RecordWrite(long bytes)
     {
         lock (_lock)
             _written += bytes;
     }
 
     /// <summary>Accounts for bytes that were read, and returns how long to delay sending them.</summary>
-    public TimeSpan Pay(long bytes)
+    public TimeSpan Reserve(long bytes)
     {
         if (bytesPerSecondMin == 0)
             return TimeSpan.Zero;
@@ -43,19 +43,19 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
         }
     }
 
-    /// <summary>Waits for the delay that <see cref="Pay"/> returns.</summary>
-    public ValueTask PayAsync(long bytes)
+    /// <summary>Waits for the delay that <see cref="Reserve"/> returns.</summary>
+    public ValueTask ThrottleAsync(long bytes)
     {
-        TimeSpan wait = Pay(bytes);
+        TimeSpan wait = Reserve(bytes);
         return wait > TimeSpan.Zero ? Pause.ForAsync(wait, time, CancellationToken.None) : ValueTask.CompletedTask;
     }
 
     private void Measure(long now)
     {
-        TimeSpan passed = time.GetElapsedTime(_windowStart, now);
-        if (passed < Window)
+        TimeSpan elapsed = time.GetElapsedTime(_windowStart, now);
+        if (elapsed < Window)
             return;
-        _writtenPerSecond = _written / passed.TotalSeconds;
+        _writtenPerSecond = _written / elapsed.TotalSeconds;
         (_written, _windowStart) = (0, now);
     }
 }

@@ -32,14 +32,14 @@ internal sealed class DiskWorker
     private readonly SlowFlushWarning _slowFlushes;
     private readonly WorkQueue<LogJob> _jobs;
     private readonly WalBatch _batch = new();
-    private readonly List<GroupLogSink> _touched = [];
+    private readonly List<GroupLogSink> _groupsInBatch = [];
     private readonly TimeProvider _time;
-    private readonly Action<string?> _roomChanged;
+    private readonly Action<string?> _spaceChanged;
     private readonly Executor _thread;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Action _append;
-    private readonly Action _lookForRoom;
-    private volatile TaskCompletionSource _filled = new();
+    private readonly Action _reserveSpace;
+    private volatile TaskCompletionSource _diskFull = new();
 
     // Owned by the loop.
     private bool _mustBegin;
@@ -50,33 +50,33 @@ internal sealed class DiskWorker
         ITransport transport,
         NodeMetrics metrics,
         SlowFlushWarning slowFlushes,
-        CatchUpThrottle pace,
+        CatchUpThrottle throttle,
         TimeProvider time,
-        Action<string?> roomChanged,
+        Action<string?> spaceChanged,
         Action<Exception> failed)
     {
         (_thread, _time, _slowFlushes) = (thread, time, slowFlushes);
-        _roomChanged = roomChanged;
+        _spaceChanged = spaceChanged;
         _append = () =>
         {
             slowFlushes.Begin();
             log.Append(_batch);
         };
-        _lookForRoom = () => LookForRoom(log);
-        Pace = pace;
+        _reserveSpace = () => ReserveSpace(log);
+        Throttle = throttle;
         _metrics = metrics;
         _transport = transport;
         _jobs = new WorkQueue<LogJob>(thread, WriteAsync, failed);
     }
 
     /// <summary>Throttles reads for lagging members.</summary>
-    public CatchUpThrottle Pace { get; }
+    public CatchUpThrottle Throttle { get; }
 
     /// <summary>How many jobs wait.</summary>
-    public int Waiting => _jobs.Waiting;
+    public int Waiting => _jobs.QueueLength;
 
     /// <summary>Whether a write is waiting for disk space.</summary>
-    public bool IsFull => _filled.Task.IsCompleted;
+    public bool IsFull => _diskFull.Task.IsCompleted;
 
     public Task StopAsync()
     {
@@ -96,17 +96,17 @@ internal sealed class DiskWorker
         if (!_mustBegin)
             return;
         _mustBegin = false;
-        _jobs.Begin();
+        _jobs.Schedule();
     }
 
     /// <summary>Queues other work on a group's log, to run after all earlier jobs.</summary>
-    public void Do(GroupLogSink group, Action work) => _jobs.Add(new LogJob(group, null, work));
+    public void Enqueue(GroupLogSink group, Action work) => _jobs.Add(new LogJob(group, null, work));
 
     /// <summary>Queues work on the whole log, to run after all earlier jobs.</summary>
-    public void Do(Action work) => _jobs.Add(new LogJob(null!, null, work));
+    public void Enqueue(Action work) => _jobs.Add(new LogJob(null!, null, work));
 
     /// <summary>Tries again to reserve space for future segments; see <see cref="WriteAheadLog.LookForRoom"/>.</summary>
-    public void LookForRoom() => Do(_lookForRoom);
+    public void ReserveSpace() => Enqueue(_reserveSpace);
 
     /// <summary>Completes when all earlier jobs have finished, the queue has ended, or a write is waiting for disk space.</summary>
     /// <param name="group">The group.</param>
@@ -114,13 +114,13 @@ internal sealed class DiskWorker
     public Task DrainAsync(GroupLogSink group, out Task done)
     {
         TaskCompletionSource drained = new();
-        Do(group, drained.SetResult);
+        Enqueue(group, drained.SetResult);
         done = drained.Task;
-        return Task.WhenAny(done, _jobs.Ended, _filled.Task);
+        return Task.WhenAny(done, _jobs.Ended, _diskFull.Task);
     }
 
     // A full disk is ignored here, because the next write reports it and waits.
-    private static void LookForRoom(WriteAheadLog log)
+    private static void ReserveSpace(WriteAheadLog log)
     {
         try
         {
@@ -139,25 +139,25 @@ internal sealed class DiskWorker
         {
             if (job.Ready is not { } ready)
                 continue;
-            if (job.Group.Take(ready))
-                _touched.Add(job.Group);
+            if (job.Group.AddToBatch(ready))
+                _groupsInBatch.Add(job.Group);
             bytes += ready.Persist?.Bytes ?? 0;
             if (bytes < WriteBytesMax)
                 continue;
             await WriteReadysAsync().InPlace();
             bytes = 0;
         }
-        if (_touched.Count > 0)
+        if (_groupsInBatch.Count > 0)
             await WriteReadysAsync().InPlace();
         foreach (LogJob job in jobs)
         {
             if (job.Work is not null)
-                await DoOnceThereIsRoomAsync(job.Work).InPlace();
+                await RetryWhileDiskFullAsync(job.Work).InPlace();
         }
     }
 
     // An operation that finds the disk full has had no effect, so it is safe to retry from the start.
-    private async ValueTask DoOnceThereIsRoomAsync(Action write)
+    private async ValueTask RetryWhileDiskFullAsync(Action write)
     {
         while (true)
         {
@@ -168,35 +168,35 @@ internal sealed class DiskWorker
             }
             catch (StorageFullException e) when (!_stopping.IsCancellationRequested)
             {
-                if (_filled.TrySetResult())
-                    _roomChanged(e.Message);
+                if (_diskFull.TrySetResult())
+                    _spaceChanged(e.Message);
                 await _thread.PauseAsync(RetryPause, _time, _stopping.Token).InPlace();
             }
         }
         if (!IsFull)
             return;
-        _filled = new TaskCompletionSource();
-        _roomChanged(null);
+        _diskFull = new TaskCompletionSource();
+        _spaceChanged(null);
     }
 
     private async ValueTask WriteReadysAsync()
     {
         _batch.Clear();
-        foreach (GroupLogSink group in _touched)
+        foreach (GroupLogSink group in _groupsInBatch)
             group.Stage(_batch);
         long start = _metrics.Start();
-        await DoOnceThereIsRoomAsync(_append).InPlace();
+        await RetryWhileDiskFullAsync(_append).InPlace();
         if (!_batch.IsEmpty)
             await _thread.WaitForFlushAsync().InPlace();
         _slowFlushes.Flushed();
         _metrics.Written(_batch.Bytes, start);
-        Pace.Wrote(_batch.Bytes);
-        foreach (GroupLogSink group in _touched)
-            group.SendPromises(_transport);
+        Throttle.RecordWrite(_batch.Bytes);
+        foreach (GroupLogSink group in _groupsInBatch)
+            group.SendAfterPersist(_transport);
         _transport.Flush();
-        foreach (GroupLogSink group in _touched)
-            group.Written();
-        _touched.Clear();
+        foreach (GroupLogSink group in _groupsInBatch)
+            group.OnWritten();
+        _groupsInBatch.Clear();
     }
 
     // A Ready to write, or other work that runs after the Readys queued before it.

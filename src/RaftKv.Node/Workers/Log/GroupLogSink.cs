@@ -15,14 +15,14 @@ internal sealed class GroupLogSink(
     DiskWorker disk,
     EntryStore store,
     ITransport transport,
-    ReadBudget room,
+    ReadBudget readBudget,
     CommitTimer timer,
     StatusPublisher publisher,
     Scheduler scheduler,
-    Action<NodeInput> answer) : ILogSink
+    Action<NodeInput> post) : ILogSink
 {
     private readonly List<Ready> _readys = [];
-    private readonly PeerReads _peerReads = new(disk.Pace);
+    private readonly PeerReads _peerReads = new(disk.Throttle);
     private WalBatch? _staged;
 
     /// <summary>Null outside a simulation.</summary>
@@ -31,59 +31,59 @@ internal sealed class GroupLogSink(
     public void Persist(Ready ready)
     {
         Probe?.Persisting(ready);
-        timer.Handed(ready);
+        timer.Queued(ready);
         disk.Persist(this, ready);
     }
 
-    public void Release(LogIndex through) => disk.Do(this, () => answer(new ReleasedInput(store.Release(through))));
+    public void Release(LogIndex through) => disk.Enqueue(this, () => post(new ReleasedInput(store.Release(through))));
 
-    public void BeginInstall(LogPosition position, Configuration configuration) => disk.Do(this, () =>
+    public void BeginInstall(LogPosition position, Configuration configuration) => disk.Enqueue(this, () =>
     {
         store.Replacement.Begin(position, configuration);
-        answer(new InstallBegunInput());
+        post(new InstallBegunInput());
     });
 
-    public void EndInstall() => disk.Do(this, () =>
+    public void EndInstall() => disk.Enqueue(this, () =>
     {
         store.Replacement.End();
-        answer(new InstallEndedInput());
+        post(new InstallEndedInput());
     });
 
-    public void Doubt() => disk.Do(this, store.Repair.Doubt);
+    public void Doubt() => disk.Enqueue(this, store.Repair.Doubt);
 
-    public void Distrust() => disk.Do(this, () =>
+    public void Distrust() => disk.Enqueue(this, () =>
     {
         store.Replacement.Distrust();
-        answer(new StateDistrustedInput(store.Base));
+        post(new StateDistrustedInput(store.Base));
     });
 
-    public void Trust() => disk.Do(this, store.Replacement.Trust);
+    public void Trust() => disk.Enqueue(this, store.Replacement.Trust);
 
     // Runs on the disk thread, because a concurrent write could change the log between reads.
-    public void Serve(NodeId to, RepairAsk ask) => disk.Do(this, () =>
+    public void Serve(NodeId to, RepairAsk ask) => disk.Enqueue(this, () =>
     {
         transport.SendRepair(to, store.Repair.Serve(ask));
         transport.Flush();
     });
 
-    public void Mend(ReadOnlyMemory<Entry> entries) => disk.Do(this, () =>
+    public void Mend(ReadOnlyMemory<Entry> entries) => disk.Enqueue(this, () =>
     {
         store.Repair.Mend(entries.Span);
-        publisher.Mended(entries.Length);
-        answer(new RepairDoneInput(store.Repair.Damage));
+        publisher.OnEntriesRepaired(entries.Length);
+        post(new RepairDoneInput(store.Repair.Damage));
     });
 
-    public void ReleaseDamage(LogPosition machine) => disk.Do(this, () =>
+    public void ReleaseDamage(LogPosition machine) => disk.Enqueue(this, () =>
     {
         store.Repair.TryRelease(machine);
-        answer(new RepairDoneInput(store.Repair.Damage));
+        post(new RepairDoneInput(store.Repair.Damage));
     });
 
-    public void BeginAnew(LogPosition machine) => disk.Do(this, () =>
+    public void BeginAnew(LogPosition machine) => disk.Enqueue(this, () =>
     {
         string lost = store.Repair.Damage.Places;
-        publisher.BegunAnew(lost, store.Repair.BeginAnew(scheduler.NextRandom(), machine));
-        answer(new RepairDoneInput(store.Repair.Damage));
+        publisher.OnLogDiscarded(lost, store.Repair.BeginAnew(scheduler.NextRandom(), machine));
+        post(new RepairDoneInput(store.Repair.Damage));
     });
 
     // Reads use separate threads, so that they do not wait behind flushes. The core requests one range per peer and one to apply, and repeats
@@ -93,12 +93,12 @@ internal sealed class GroupLogSink(
         bool isForPeer = IsForPeer(range);
         if (!isForPeer || _peerReads.TryBegin(range.First))
         {
-            room.Threads.Add(() => _ = ReadAsync(range, isForPeer));
+            readBudget.Threads.Add(() => _ = ReadAsync(range, isForPeer));
         }
     }
 
     /// <summary>Adds a Ready to the next write. Returns true for the first one.</summary>
-    public bool Take(Ready ready)
+    public bool AddToBatch(Ready ready)
     {
         Invariant.Check(_staged is null && (_readys.Count == 0 || ready.Number > _readys[^1].Number));
         _readys.Add(ready);
@@ -108,7 +108,7 @@ internal sealed class GroupLogSink(
     public void Stage(WalBatch batch) => store.Stage(_readys, _staged = batch);
 
     /// <summary>Sends the votes and acknowledgements that waited for the write to be durable.</summary>
-    public void SendPromises(ITransport transport)
+    public void SendAfterPersist(ITransport transport)
     {
         Invariant.Check(_staged is { IsDurable: true });
         foreach (Ready ready in _readys)
@@ -119,36 +119,36 @@ internal sealed class GroupLogSink(
     }
 
     /// <summary>Notifies the driver that the write is durable and its messages have been sent.</summary>
-    public void Written()
+    public void OnWritten()
     {
         Invariant.Check(_staged is { IsDurable: true });
         _staged = null;
         long last = _readys[^1].Number;
         _readys.Clear();
-        answer(new PersistedInput(last));
+        post(new PersistedInput(last));
     }
 
     // A read error faults only this group.
     private async Task ReadAsync(LogRange range, bool isForPeer)
     {
-        await room.EnterAsync(isForPeer).ConfigureAwait(true);
+        await readBudget.EnterAsync(isForPeer).ConfigureAwait(true);
         long bytes = 0;
         try
         {
-            ReadOnlyMemory<Entry> entries = store.Read(range with { BytesMax = Math.Min(range.BytesMax, room.PageBytes) });
+            ReadOnlyMemory<Entry> entries = store.Read(range with { BytesMax = Math.Min(range.BytesMax, readBudget.PageBytes) });
             bytes = BytesOf(entries.Span);
-            room.Hold(bytes);
+            readBudget.Reserve(bytes);
             if (isForPeer)
                 await _peerReads.EndAsync(range.First, bytes).ConfigureAwait(true);
-            answer(new LogReadInput(range, entries));
+            post(new LogReadInput(range, entries));
         }
         catch (Exception e)
         {
-            answer(new FaultInput(StopReasons.From(e)));
+            post(new FaultInput(StopReasons.From(e)));
         }
         finally
         {
-            room.Leave(isForPeer, bytes);
+            readBudget.Leave(isForPeer, bytes);
         }
     }
 

@@ -26,7 +26,7 @@ internal sealed class LogCompactor(WriteAheadLog log, DiskWorker disk, long segm
     private const int NewestSegmentDivisor = 16;
 
     // For each group, the segment during which it was asked for a checkpoint. Owned by the log's thread, as are the next two fields.
-    private readonly Dictionary<long, long> _askedAt = [];
+    private readonly Dictionary<long, long> _checkpointRequestedAt = [];
     private long _warnedAtBytes;
     private long _failedAt;
 
@@ -41,11 +41,11 @@ internal sealed class LogCompactor(WriteAheadLog log, DiskWorker disk, long segm
     public void Tick()
     {
         if (log.Segments is { } segments && segments.Generation != Volatile.Read(ref _generation) && Interlocked.Exchange(ref _isQueued, 1) == 0)
-            disk.Do(() => Compact(segments));
+            disk.Enqueue(() => Compact(segments));
     }
 
     // Returns the groups that an erasure waits for, or else the fewest of the oldest groups that are worth copying.
-    private List<LogUsage> Choose(List<LogUsage> usage)
+    private List<LogUsage> ChooseGroups(List<LogUsage> usage)
     {
         if (usage is [{ DelaysErasure: true }, ..])
             return usage.FindAll(static group => group.DelaysErasure);
@@ -53,8 +53,8 @@ internal sealed class LogCompactor(WriteAheadLog log, DiskWorker disk, long segm
         for (int count = 1; count <= usage.Count; count++)
         {
             cost += usage[count - 1].EntryBytes;
-            long left = count < usage.Count ? usage[count].RetainedBytes : segmentBytes - (segmentBytes / NewestSegmentDivisor);
-            if (cost * GainMin <= usage[0].RetainedBytes - left)
+            long remainingBytes = count < usage.Count ? usage[count].RetainedBytes : segmentBytes - (segmentBytes / NewestSegmentDivisor);
+            if (cost * GainMin <= usage[0].RetainedBytes - remainingBytes)
                 return usage[..count];
         }
         return [];
@@ -71,10 +71,10 @@ internal sealed class LogCompactor(WriteAheadLog log, DiskWorker disk, long segm
 
     private bool TryStep(SegmentLog segments)
     {
-        List<LogUsage> chosen = Choose(segments.Usage());
+        List<LogUsage> chosen = ChooseGroups(segments.Usage());
         if (chosen.Count == 0)
         {
-            _askedAt.Clear();
+            _checkpointRequestedAt.Clear();
             (_blocking, _warnedAtBytes) = ([], 0);
             return false;
         }
@@ -103,9 +103,9 @@ internal sealed class LogCompactor(WriteAheadLog log, DiskWorker disk, long segm
         if (usage.DelaysErasure || usage.EntryBytes * GainMin <= segmentBytes)
             return false;
         // Many entries are cheaper to release than to copy again and again, so their group has until the next segment to write a checkpoint.
-        if (!_askedAt.ContainsKey(usage.Group) && find(id)?.TryRequestCheckpoint() == true)
-            _askedAt[usage.Group] = segment;
-        return _askedAt.GetValueOrDefault(usage.Group) == segment;
+        if (!_checkpointRequestedAt.ContainsKey(usage.Group) && find(id)?.TryRequestCheckpoint() == true)
+            _checkpointRequestedAt[usage.Group] = segment;
+        return _checkpointRequestedAt.GetValueOrDefault(usage.Group) == segment;
     }
 
     private bool TryCopy(SegmentLog segments, List<LogUsage> step)

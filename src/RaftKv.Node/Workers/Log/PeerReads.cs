@@ -6,7 +6,7 @@ namespace RaftKv.Node.Workers;
 /// Throttles and deduplicates one group's log reads for lagging members. A repeated request is covered by the read in flight. If each heartbeat
 /// caused a new read, the throttling delay would grow without bound.
 /// </summary>
-internal sealed class PeerReads(CatchUpThrottle pace)
+internal sealed class PeerReads(CatchUpThrottle throttle)
 {
     private readonly Lock _lock = new();
     private readonly HashSet<LogIndex> _inFlight = [];
@@ -21,7 +21,7 @@ internal sealed class PeerReads(CatchUpThrottle pace)
     /// <summary>Completes when the throttle allows the entries to be sent.</summary>
     public async ValueTask EndAsync(LogIndex first, long bytes)
     {
-        await pace.PayAsync(bytes).ConfigureAwait(true);
+        await throttle.ThrottleAsync(bytes).ConfigureAwait(true);
         lock (_lock)
             _inFlight.Remove(first);
     }

@@ -26,8 +26,8 @@ internal sealed class ReadBudget
     {
         (_memory, Threads) = (memory, threads);
         PageBytes = Math.Min(PageBytesMax, memory.BytesMax / 2);
-        int each = (int)Math.Clamp(memory.BytesMax / 2 / Math.Max(PageBytes, payloadBytesMax), 1, processors);
-        (_forMachines, _forPeers) = (new SemaphoreSlim(each), new SemaphoreSlim(each));
+        int slots = (int)Math.Clamp(memory.BytesMax / 2 / Math.Max(PageBytes, payloadBytesMax), 1, processors);
+        (_forMachines, _forPeers) = (new SemaphoreSlim(slots), new SemaphoreSlim(slots));
     }
 
     /// <summary>The threads that read entries.</summary>
@@ -37,17 +37,17 @@ internal sealed class ReadBudget
     public long PageBytes { get; }
 
     /// <summary>Completes when a read may begin.</summary>
-    public Task EnterAsync(bool isForPeer) => Of(isForPeer).WaitAsync();
+    public Task EnterAsync(bool isForPeer) => GetSemaphore(isForPeer).WaitAsync();
 
     /// <summary>Accounts for the bytes that an admitted read holds.</summary>
-    public void Hold(long bytes) => _memory.Take(bytes);
+    public void Reserve(long bytes) => _memory.Reserve(bytes);
 
     /// <summary>Releases a read's bytes and its slot.</summary>
     public void Leave(bool isForPeer, long bytes)
     {
-        _memory.Give(bytes);
-        Of(isForPeer).Release();
+        _memory.Release(bytes);
+        GetSemaphore(isForPeer).Release();
     }
 
-    private SemaphoreSlim Of(bool isForPeer) => isForPeer ? _forPeers : _forMachines;
+    private SemaphoreSlim GetSemaphore(bool isForPeer) => isForPeer ? _forPeers : _forMachines;
 }

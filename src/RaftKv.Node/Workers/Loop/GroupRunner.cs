@@ -14,7 +14,7 @@ namespace RaftKv.Node.Workers;
 /// <param name="entries">Divides the memory for entries among the cores.</param>
 /// <param name="probe">Null outside a simulation.</param>
 internal sealed class GroupRunner(
-    Func<NodeDriver> open, Func<bool, IQuickWork?> beginApply, StatusPublisher publisher, RequestLimit proposals, LeaseClock? lease,
+    Func<NodeDriver> open, Func<bool, IInlineWork?> beginApply, StatusPublisher publisher, RequestLimit proposals, LeaseClock? lease,
     EntryMemory entries, INodeProbe? probe = null)
 {
     // An idle group republishes its status this often, to refresh the state of its peers. The interval deliberately differs from the usual election
@@ -25,9 +25,9 @@ internal sealed class GroupRunner(
 
     // A quiesced group gets its ticks in batches. They cause no work there, and visiting thousands of groups on every tick would cost more than
     // everything else that they do.
-    private const int RestTicksMax = 16;
+    private const int DeferredTicksMax = 16;
 
-    private readonly Recovery _recovery = new();
+    private readonly RecoveryTracker _recovery = new();
     private readonly TaskCompletionSource _stopped = new();
     private readonly TaskCompletionSource _handedOver = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private NodeDriver _driver = open();
@@ -35,14 +35,14 @@ internal sealed class GroupRunner(
     private int _ticksSincePublished;
 
     // Whether the last pump found the group quiesced, and no input has been handled since.
-    private bool _isAtRest;
-    private int _ticksOwed;
+    private bool _isQuiesced;
+    private int _deferredTicks;
     private bool _mustPublish;
 
     // Whether any input other than a tick has arrived since the status was last published.
     private bool _hadInput;
 
-    private GroupEntries _own;
+    private GroupEntryUsage _memoryUsage;
     private EntryLimits _limits;
 
     /// <summary>The current driver. Only the loop may use it.</summary>
@@ -52,10 +52,10 @@ internal sealed class GroupRunner(
     public bool HasWork { get; private set; }
 
     /// <summary>Whether the group's entries are waiting for memory that other groups hold.</summary>
-    public bool WaitsForRoom => entries.IsCut(in _limits) && _driver is { IsHeldBack: true, StopReason: null };
+    public bool WaitsForMemory => entries.IsReduced(in _limits) && _driver is { IsHeldBack: true, StopReason: null };
 
     /// <summary>Whether the group is in the loop's queue of groups that wait for memory.</summary>
-    public bool IsInLine { get; set; }
+    public bool IsInWaitQueue { get; set; }
 
     /// <summary>Why the driver stopped, or null while it runs.</summary>
     public RaftKvException? StopReason => _driver.StopReason;
@@ -68,26 +68,26 @@ internal sealed class GroupRunner(
     /// </summary>
     public Task HandedOver => _handedOver.Task;
 
-    /// <inheritdoc cref="Recovery.Over"/>
-    public Task Recovered => _recovery.Over;
+    /// <inheritdoc cref="RecoveryTracker.Completion"/>
+    public Task Recovered => _recovery.Completion;
 
     public void Handle(NodeInput input)
     {
-        if (_isAtRest && input is TickInput && _ticksOwed < RestTicksMax)
+        if (_isQuiesced && input is TickInput && _deferredTicks < DeferredTicksMax)
         {
-            _ticksOwed++;
+            _deferredTicks++;
             return;
         }
-        (HasWork, _isAtRest) = (true, false);
+        (HasWork, _isQuiesced) = (true, false);
         _drain ??= input as DrainInput;
-        for (; _ticksOwed > 0; _ticksOwed--)
-            Give(TickInput.Instance);
-        Give(input);
+        for (; _deferredTicks > 0; _deferredTicks--)
+            Dispatch(TickInput.Instance);
+        Dispatch(input);
     }
 
     /// <summary>Dispatches the work that results from the inputs.</summary>
     /// <returns>A quick command that the caller must apply or schedule, or null.</returns>
-    public IQuickWork? Pump()
+    public IInlineWork? Pump()
     {
         HasWork = false;
         // Restart the clock before a new leader sends its first message, so that its lease never starts later than the followers' promises not to
@@ -96,7 +96,7 @@ internal sealed class GroupRunner(
             lease?.Restart();
         try
         {
-            Limit();
+            ApplyMemoryLimits();
             _driver.Pump();
             if (_driver.IsMended)
                 RestartAfterRepair();
@@ -105,17 +105,17 @@ internal sealed class GroupRunner(
         {
             Fault(e);
         }
-        Report();
-        _recovery.Follow(_driver);
+        ReportMemoryUsage();
+        _recovery.Update(_driver);
         bool stopped = _driver.StopReason is not null;
-        IQuickWork? quick = beginApply(stopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
+        IInlineWork? quick = beginApply(stopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
         RaftStatus last = publisher.Status.Raft;
-        bool hasChanged = publisher.Status is var shown
-            && (shown.IsRebuilding != _driver.IsRebuilding || shown.IsStateDisputed != _driver.IsStateDisputed
-                || shown.NotReadyReason != _driver.NotReadyReason || shown.Health != _driver.Health);
-        _isAtRest = lease is null && _driver.IsAtRest;
-        bool comesToRest = _isAtRest && !last.IsQuiesced;
-        if (_mustPublish || publisher.IsOutdated || hasChanged || comesToRest || stopped
+        bool hasChanged = publisher.Status is var published
+            && (published.IsRebuilding != _driver.IsRebuilding || published.IsStateDisputed != _driver.IsStateDisputed
+                || published.NotReadyReason != _driver.NotReadyReason || published.Health != _driver.Health);
+        _isQuiesced = lease is null && _driver.IsAtRest;
+        bool becameQuiesced = _isQuiesced && !last.IsQuiesced;
+        if (_mustPublish || publisher.IsOutdated || hasChanged || becameQuiesced || stopped
             || last.Role != _driver.Role || last.Leader != _driver.Leader)
         {
             Publish();
@@ -145,17 +145,17 @@ internal sealed class GroupRunner(
             IsStateDisputed = _driver.IsStateDisputed,
             NotReadyReason = _driver.NotReadyReason,
             Health = _driver.Health,
-            Impasse = _driver.Impasse,
+            StallReason = _driver.StallReason,
             StopReason = _driver.StopReason,
         });
     }
 
-    private void Give(NodeInput input)
+    private void Dispatch(NodeInput input)
     {
         if (input is TickInput)
         {
             RaftNodeStatus last = publisher.Status;
-            _mustPublish |= (++_ticksSincePublished >= QuietTicksMax && MayHaveMoved(last)) || IsNews(last);
+            _mustPublish |= (++_ticksSincePublished >= QuietTicksMax && MayHaveChanged(last)) || HasChangedSince(last);
             proposals.Adapt(_driver.IsBehind);
         }
         else
@@ -164,7 +164,7 @@ internal sealed class GroupRunner(
         }
         try
         {
-            Limit();
+            ApplyMemoryLimits();
             probe?.Handling(input);
             if (lease is not null && _driver.Role == Role.Leader)
                 HandleInLease(input, lease);
@@ -175,19 +175,19 @@ internal sealed class GroupRunner(
         {
             Fault(e);
         }
-        Report();
+        ReportMemoryUsage();
     }
 
     // Called before each input, because other groups may have taken memory since.
-    private void Limit()
+    private void ApplyMemoryLimits()
     {
-        _limits = entries.LimitsFor(in _own);
+        _limits = entries.LimitsFor(in _memoryUsage);
         _driver.Limit(probe?.Intercept(in _limits) ?? _limits);
     }
 
     // A stopped driver reports zero, because it is about to be discarded along with its core's entries.
-    private void Report() =>
-        entries.Report(ref _own, _driver.StopReason is null ? new GroupEntries(_driver.HeldBytes, _driver.UnwrittenBytes) : default);
+    private void ReportMemoryUsage() =>
+        entries.Report(ref _memoryUsage, _driver.StopReason is null ? new GroupEntryUsage(_driver.HeldBytes, _driver.UnwrittenBytes) : default);
 
     private void RestartAfterRepair()
     {
@@ -210,12 +210,12 @@ internal sealed class GroupRunner(
     }
 
     // On a leader, time alone changes which peers count as active, until the group quiesces.
-    private bool MayHaveMoved(RaftNodeStatus last) => _hadInput || (_driver.Role == Role.Leader && !last.Raft.IsQuiesced);
+    private bool MayHaveChanged(RaftNodeStatus last) => _hadInput || (_driver.Role == Role.Leader && !last.Raft.IsQuiesced);
 
-    private bool IsNews(RaftNodeStatus last) =>
+    private bool HasChangedSince(RaftNodeStatus last) =>
         last.Raft.Term != _driver.Term || last.Raft.Commit != _driver.Commit || last.Applied != _driver.Applied
         || last.PendingProposals != _driver.PendingProposals || last.PendingReads != _driver.PendingReads;
 
     // An exception here is a bug. It stops the group but not the process.
-    private void Fault(Exception met) => _driver.Stop(StopReasons.From(met));
+    private void Fault(Exception error) => _driver.Stop(StopReasons.From(error));
 }

@@ -6,18 +6,18 @@ namespace RaftKv.Node.Workers;
 /// </summary>
 internal sealed class LeaseClock(TimeProvider time, TimeSpan tick)
 {
-    private long _since = time.GetTimestamp();
-    private long _taken;
+    private long _startedAt = time.GetTimestamp();
+    private long _takenTicks;
 
     /// <summary>Resets the clock while this member is not the leader, because that time is not part of any lease.</summary>
-    public void Restart() => (_since, _taken) = (time.GetTimestamp(), 0);
+    public void Restart() => (_startedAt, _takenTicks) = (time.GetTimestamp(), 0);
 
     /// <summary>Returns the number of ticks that have become due since the last call.</summary>
     public long TakeDue()
     {
-        long passed = time.GetElapsedTime(_since).Ticks / tick.Ticks;
-        long due = passed - _taken;
-        _taken = passed;
+        long elapsedTicks = time.GetElapsedTime(_startedAt).Ticks / tick.Ticks;
+        long due = elapsedTicks - _takenTicks;
+        _takenTicks = elapsedTicks;
         return due;
     }
 }

@@ -9,14 +9,14 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Posts what the transport receives to the loop.</summary>
 internal sealed class LoopReceiver(
-    NodeLoop loop, Action<NodeId, EndPoint> knocked, NodeMetrics metrics, Func<GroupId, IHostedGroup?> find) : ITransportReceiver
+    NodeLoop loop, Action<NodeId, EndPoint> nonPeerConnected, NodeMetrics metrics, Func<GroupId, IHostedGroup?> find) : ITransportReceiver
 {
     public LogFormatRange? Formats { get; init; }
 
     public ValueTask ReceiveAsync(IReadOnlyList<Message> messages, CancellationToken stopping)
     {
-        ValueTask room = loop.PostAsync(messages);
-        return room.IsCompletedSuccessfully ? room : new ValueTask(room.AsTask().WaitAsync(stopping));
+        ValueTask posting = loop.PostAsync(messages);
+        return posting.IsCompletedSuccessfully ? posting : new ValueTask(posting.AsTask().WaitAsync(stopping));
     }
 
     public void PeerApplied(NodeId peer, GroupId group, LogIndex applied) => loop.Post(group, new PeerAppliedInput(peer, applied));
@@ -32,10 +32,10 @@ internal sealed class LoopReceiver(
         if (ReportHeardInput.GroupOf(group) is { } reported)
             loop.Post(reported, new ReportHeardInput(from, datagram));
         else
-            find(group)?.DatagramHeard?.Invoke(from, datagram);
+            find(group)?.DatagramReceived?.Invoke(from, datagram);
     }
 
-    public void Knocked(NodeId node, EndPoint address) => knocked(node, address);
+    public void Knocked(NodeId node, EndPoint address) => nonPeerConnected(node, address);
 
     public void ConnectionRefused() => metrics.ConnectionRefused();
 

@@ -35,7 +35,7 @@ internal sealed class NodeLoop : IPoolWork
     private readonly Executor _thread;
     private readonly Scheduler _scheduler;
     private readonly ConcurrentDictionary<GroupId, GroupRunner> _groups = new();
-    private readonly List<GroupRunner> _withWork = [];
+    private readonly List<GroupRunner> _groupsWithWork = [];
 
     // Reused for each delivery. A driver may retain messages, but never their list.
     private readonly List<Message> _groupMessages = [];
@@ -44,11 +44,11 @@ internal sealed class NodeLoop : IPoolWork
     private readonly EntryMemory _entries;
 
     // Groups that wait for other groups to free entry memory. Each is queued at most once.
-    private readonly Queue<GroupRunner> _heldBack = new();
+    private readonly Queue<GroupRunner> _waitingForMemory = new();
     private List<LoopInput> _inputs = [];
     private List<LoopInput> _spare = [];
-    private TaskCompletionSource? _room;
-    private IQuickWork? _quick;
+    private TaskCompletionSource? _memoryFreed;
+    private IInlineWork? _quick;
     private ITransport _transport = null!;
     private DiskWorker _disk = null!;
 
@@ -90,12 +90,12 @@ internal sealed class NodeLoop : IPoolWork
     /// <summary>Posts a request of the application.</summary>
     /// <param name="group">The target group.</param>
     /// <param name="request">The request.</param>
-    /// <param name="isAlone">Whether no other request is in flight, so that waiting for a batch would gain nothing.</param>
-    public void Post(GroupRunner group, RequestInput request, bool isAlone)
+    /// <param name="isOnlyRequest">Whether no other request is in flight, so that waiting for a batch would gain nothing.</param>
+    public void Post(GroupRunner group, RequestInput request, bool isOnlyRequest)
     {
         if (!Add(new LoopInput(group, request)))
             return;
-        if (isAlone)
+        if (isOnlyRequest)
             Run(RoundsInlineMax);
         else
             _thread.Add(this);
@@ -134,42 +134,42 @@ internal sealed class NodeLoop : IPoolWork
         // A foreach would allocate an enumerator for each delivery.
         for (int i = 0; i < messages.Count; i++)
             bytes += MessageOverheadBytes + MessageCodec.Measure(messages[i]);
-        return TryPost(messages, bytes, out Task? room) ? ValueTask.CompletedTask : PostWithRoomAsync(messages, bytes, room);
+        return TryPost(messages, bytes, out Task? memoryFreed) ? ValueTask.CompletedTask : WaitAndPostAsync(messages, bytes, memoryFreed);
     }
 
     void IPoolWork.Run() => Run(int.MaxValue);
 
-    private async ValueTask PostWithRoomAsync(IReadOnlyList<Message> messages, long bytes, Task room)
+    private async ValueTask WaitAndPostAsync(IReadOnlyList<Message> messages, long bytes, Task memoryFreed)
     {
         do
-            await room.InPlace();
-        while (!TryPost(messages, bytes, out room!));
+            await memoryFreed.InPlace();
+        while (!TryPost(messages, bytes, out memoryFreed!));
     }
 
     // A delivery larger than the whole budget is admitted when nothing else is queued.
-    private bool TryPost(IReadOnlyList<Message> messages, long bytes, [NotNullWhen(false)] out Task? room)
+    private bool TryPost(IReadOnlyList<Message> messages, long bytes, [NotNullWhen(false)] out Task? memoryFreed)
     {
         bool mustRun;
         lock (_lock)
         {
-            long present = _waitingBytes + _takenBytes;
-            if (present > 0 && present + bytes > _received.BytesMax)
+            long usedBytes = _waitingBytes + _takenBytes;
+            if (usedBytes > 0 && usedBytes + bytes > _received.BytesMax)
             {
-                _room ??= new TaskCompletionSource();
-                room = _room.Task;
+                _memoryFreed ??= new TaskCompletionSource();
+                memoryFreed = _memoryFreed.Task;
                 return false;
             }
             _inputs.Add(new LoopInput(null, new MessagesInput(messages)));
             _waitingBytes += bytes;
-            _received.Take(bytes);
+            _received.Reserve(bytes);
             mustRun = !_running;
             _running = true;
         }
         // A quick command is applied here after the loop is released, so a slow disk can delay only this connection. The log's thread must never do
         // this, because a state machine that waits for disk space needs that thread to free some.
         if (mustRun)
-            Run(RoundsInlineMax, appliesHere: true);
-        room = null;
+            Run(RoundsInlineMax, appliesInline: true);
+        memoryFreed = null;
         return true;
     }
 
@@ -193,29 +193,29 @@ internal sealed class NodeLoop : IPoolWork
 
     // The thread may belong to the application or a transport. Application continuations must not run on it, because they could block the loop or
     // deadlock on it.
-    private void Run(int roundsMax, bool appliesHere = false)
+    private void Run(int roundsMax, bool appliesInline = false)
     {
-        using OwnThread.Scope stay = _scheduler.Enter();
-        IQuickWork? quick = RunLeavingQuickWork(roundsMax);
-        if (appliesHere)
-            quick?.RunHere();
+        using DedicatedThread.Scope scope = _scheduler.Enter();
+        IInlineWork? quick = RunLeavingQuickWork(roundsMax);
+        if (appliesInline)
+            quick?.RunInline();
         else
-            quick?.Begin();
+            quick?.Schedule();
     }
 
     // Returns the quick work of the last round, if the loop has become idle after it.
-    private IQuickWork? RunLeavingQuickWork(int roundsMax)
+    private IInlineWork? RunLeavingQuickWork(int roundsMax)
     {
-        IQuickWork? quick = null;
+        IInlineWork? quick = null;
         for (int round = 0; round < roundsMax; round++)
         {
             if (Take() is not { } inputs)
                 return quick;
-            quick?.Begin();
+            quick?.Schedule();
             Handle(inputs);
             (quick, _quick) = (_quick, null);
         }
-        quick?.Begin();
+        quick?.Schedule();
         _thread.Add(this);
         return null;
     }
@@ -223,14 +223,14 @@ internal sealed class NodeLoop : IPoolWork
     // Releases the previous inputs and takes all queued ones. If there are none, the loop becomes idle, and the next thread to post runs it.
     private List<LoopInput>? Take()
     {
-        TaskCompletionSource? room = null;
+        TaskCompletionSource? memoryFreed = null;
         List<LoopInput>? taken = null;
         lock (_lock)
         {
             if (_takenBytes > 0)
             {
-                _received.Give(_takenBytes);
-                (room, _room) = (_room, null);
+                _received.Release(_takenBytes);
+                (memoryFreed, _memoryFreed) = (_memoryFreed, null);
             }
             (_takenBytes, _waitingBytes) = (_waitingBytes, 0);
             _spare.Clear();
@@ -241,7 +241,7 @@ internal sealed class NodeLoop : IPoolWork
                 _tickQueued = false;
             }
         }
-        room?.SetResult();
+        memoryFreed?.SetResult();
         return taken;
     }
 
@@ -260,7 +260,7 @@ internal sealed class NodeLoop : IPoolWork
     {
         if (input.Group is { } group)
         {
-            Give(group, input.Input);
+            Dispatch(group, input.Input);
         }
         else if (input.Input is MessagesInput arrived)
         {
@@ -268,8 +268,8 @@ internal sealed class NodeLoop : IPoolWork
         }
         else
         {
-            foreach ((_, GroupRunner each) in _groups)
-                Give(each, input.Input);
+            foreach ((_, GroupRunner runner) in _groups)
+                Dispatch(runner, input.Input);
         }
     }
 
@@ -283,27 +283,27 @@ internal sealed class NodeLoop : IPoolWork
             while (next < messages.Count && messages[next].Group == id)
                 _groupMessages.Add(messages[next++]);
             if (_groups.TryGetValue(id, out GroupRunner? group))
-                Give(group, _delivery);
+                Dispatch(group, _delivery);
         }
     }
 
-    private void Give(GroupRunner group, NodeInput input)
+    private void Dispatch(GroupRunner group, NodeInput input)
     {
         bool hadWork = group.HasWork;
         group.Handle(input);
         if (group.HasWork && !hadWork)
-            _withWork.Add(group);
+            _groupsWithWork.Add(group);
     }
 
     private void Pump()
     {
-        foreach (GroupRunner group in _withWork)
+        foreach (GroupRunner group in _groupsWithWork)
             Pump(group);
-        _withWork.Clear();
-        for (int waiting = _heldBack.Count; waiting > 0 && _entries.HasRoom; waiting--)
+        _groupsWithWork.Clear();
+        for (int waiting = _waitingForMemory.Count; waiting > 0 && _entries.HasRoom; waiting--)
         {
-            GroupRunner group = _heldBack.Dequeue();
-            group.IsInLine = false;
+            GroupRunner group = _waitingForMemory.Dequeue();
+            group.IsInWaitQueue = false;
             Pump(group);
         }
         Flush();
@@ -315,13 +315,13 @@ internal sealed class NodeLoop : IPoolWork
     {
         if (group.Pump() is { } quick)
         {
-            _quick?.Begin();
+            _quick?.Schedule();
             _quick = quick;
         }
-        if (!group.WaitsForRoom || group.IsInLine)
+        if (!group.WaitsForMemory || group.IsInWaitQueue)
             return;
-        group.IsInLine = true;
-        _heldBack.Enqueue(group);
+        group.IsInWaitQueue = true;
+        _waitingForMemory.Enqueue(group);
     }
 
     private void Flush()

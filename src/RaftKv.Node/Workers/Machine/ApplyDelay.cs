@@ -19,7 +19,7 @@ internal sealed class ApplyDelay : IDisposable
     /// <summary>The batch size beyond which waiting gains nothing.</summary>
     public const int BytesMax = 64 * 1024;
 
-    private static readonly TimeSpan Close = DelayMax / 4;
+    private static readonly TimeSpan BurstGapMax = DelayMax / 4;
 
     private readonly TimeProvider _time;
     private readonly IApplyHints? _machine;
@@ -27,7 +27,7 @@ internal sealed class ApplyDelay : IDisposable
     private readonly ITimer _timer;
 
     // 1 while the queue has work but no thread. The caller that resets it must schedule the queue.
-    private int _isHeld;
+    private int _isDelayed;
 
     // Owned by the loop.
     private long? _queuedAt;
@@ -54,12 +54,12 @@ internal sealed class ApplyDelay : IDisposable
         if (needsThread)
         {
             (_isNew, _bytes) = (true, 0);
-            Volatile.Write(ref _isHeld, 1);
+            Volatile.Write(ref _isDelayed, 1);
         }
         long now = _time.GetTimestamp();
         if (_machine?.TakeObserved() != false)
             _observedAt = now;
-        _mayWait = !IsWithin(_observedAt, QuietTime, now) && IsWithin(_queuedAt, Close, now);
+        _mayWait = !IsWithin(_observedAt, QuietTime, now) && IsWithin(_queuedAt, BurstGapMax, now);
         (_queuedAt, _bytes) = (now, _bytes + bytes);
     }
 
@@ -71,13 +71,13 @@ internal sealed class ApplyDelay : IDisposable
         if (_isNew && !isDue)
             _timer.Change(DelayMax, Timeout.InfiniteTimeSpan);
         _isNew = false;
-        return isDue && Interlocked.Exchange(ref _isHeld, 0) == 1;
+        return isDue && Interlocked.Exchange(ref _isDelayed, 0) == 1;
     }
 
     /// <summary>Ends the delay, so that waiting entries are applied now. Thread-safe.</summary>
     public void End()
     {
-        if (Interlocked.Exchange(ref _isHeld, 0) == 1)
+        if (Interlocked.Exchange(ref _isDelayed, 0) == 1)
             _begin();
     }
 

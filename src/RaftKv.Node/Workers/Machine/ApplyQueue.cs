@@ -31,12 +31,12 @@ internal sealed class ApplyQueue : IApplySink
     private readonly CommandApplier _applier;
     private readonly NodeMetrics _metrics;
     private readonly CommitTimer _timer;
-    private readonly Action<NodeInput> _answer;
+    private readonly Action<NodeInput> _post;
     private readonly WorkQueue<ApplyJob> _jobs;
     private readonly ApplyDelay _delay;
     private readonly List<ReadOnlyMemory<Entry>> _pages = [];
     private readonly SliceWorker? _slices;
-    private readonly MachineDiskSpace? _room;
+    private readonly MachineDiskSpace? _diskSpace;
 
     // Each item is a caller that waits for the checkpoint, or null.
     private readonly WorkQueue<TaskCompletionSource?>? _checkpoints;
@@ -47,7 +47,7 @@ internal sealed class ApplyQueue : IApplySink
     private readonly Lock _installLock = new();
     private readonly IncomingSnapshots? _incoming;
     private volatile Positions _positions;
-    private bool _idles;
+    private bool _isIdleWorkQueued;
     private volatile bool _isHalted;
     private int _checkpointQueued;
     private long _postponedAt;
@@ -60,9 +60,9 @@ internal sealed class ApplyQueue : IApplySink
         IStateMachine machine,
         CommandApplier applier,
         SliceWorker? slices,
-        MachineDiskSpace? room,
+        MachineDiskSpace? diskSpace,
         CommitTimer timer,
-        Action<NodeInput> answer,
+        Action<NodeInput> post,
         Action<Exception> failed)
     {
         _host = host;
@@ -70,13 +70,13 @@ internal sealed class ApplyQueue : IApplySink
         _timer = timer;
         _machine = machine;
         _applier = applier;
-        (_slices, _room) = (slices, room);
-        _answer = answer;
+        (_slices, _diskSpace) = (slices, diskSpace);
+        _post = post;
         _positions = new Positions(machine.Applied, machine.Durable);
         _incoming = machine is ISnapshotMachine receiving ? new IncomingSnapshots(receiving, host.WorkThreads, failed) : null;
         _jobs = new WorkQueue<ApplyJob>(host.ApplyThreads, WorkAsync, failed);
         // Does not use the host's clock, because an application's test may never advance it.
-        _delay = new ApplyDelay(host.Scheduler, machine as IApplyHints, _jobs.Begin);
+        _delay = new ApplyDelay(host.Scheduler, machine as IApplyHints, _jobs.Schedule);
         if (machine.CheckpointsBesideApply)
             _checkpoints = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, failed);
     }
@@ -88,7 +88,7 @@ internal sealed class ApplyQueue : IApplySink
     public LogPosition Durable => _positions.Durable;
 
     /// <summary>How many pages wait.</summary>
-    public int Waiting => _jobs.Waiting;
+    public int Waiting => _jobs.QueueLength;
 
     /// <summary>Whether the driver will replace the state after an exception of the state machine. Otherwise the exception stops the group.</summary>
     public required Func<Exception, bool> IsRepairable { private get; init; }
@@ -138,21 +138,21 @@ internal sealed class ApplyQueue : IApplySink
     }
 
     /// <summary>Runs an action between two batches.</summary>
-    public void DoBetween(Action work) => Add(new ApplyJob(default, work));
+    public void RunBetweenBatches(Action work) => Add(new ApplyJob(default, work));
 
     /// <summary>Begins to apply what was committed, unless it can wait. The loop calls it after each round.</summary>
     /// <param name="isAwaited">Whether the member itself needs the entries applied.</param>
-    /// <param name="hasRoom">Whether the disk has space. Without it, even a quick command may block for a long time.</param>
+    /// <param name="hasSpace">Whether the disk has space. Without it, even a quick command may block for a long time.</param>
     /// <returns>The work, not yet begun, if it is a single quick command.</returns>
-    public IQuickWork? Begin(bool isAwaited, bool hasRoom)
+    public IInlineWork? Begin(bool isAwaited, bool hasSpace)
     {
-        bool isQuick = _isQuick && hasRoom;
+        bool isQuick = _isQuick && hasSpace;
         _isQuick = false;
         if (!_delay.TakeDue(isAwaited))
             return null;
         if (isQuick)
             return _jobs;
-        _jobs.Begin();
+        _jobs.Schedule();
         return null;
     }
 
@@ -164,10 +164,10 @@ internal sealed class ApplyQueue : IApplySink
             bytes += entry.Payload.Length;
         bool wasIdle = _jobs.Enqueue(new ApplyJob(entries, null));
         _delay.Queued(bytes, wasIdle);
-        _isQuick = wasIdle && bytes <= QuickBytesMax && entries.Span is [var only] && IsQuick(only);
+        _isQuick = wasIdle && bytes <= QuickBytesMax && entries.Span is [var single] && IsQuick(single);
     }
 
-    ISnapshotSink? IApplySink.Receive(long fetch) => _incoming is null ? null : new SnapshotIntake(_incoming.Begin(), fetch, _answer);
+    ISnapshotSink? IApplySink.Receive(long fetch) => _incoming is null ? null : new SnapshotIntake(_incoming.Begin(), fetch, _post);
 
     void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => Add(new ApplyJob(default, () =>
     {
@@ -180,12 +180,12 @@ internal sealed class ApplyQueue : IApplySink
             _positions = new Positions(_machine.Applied, _machine.Durable);
             _isHalted = false;
             _applier.GoOnAfter(position.Index, format);
-            _answer(new MachineInstalledInput(Durable));
+            _post(new MachineInstalledInput(Durable));
         }
     }));
 
     private bool IsQuick(Entry entry) =>
-        _machine is IApplyHints hints && entry.Kind == EntryKind.Command && CommandEnvelope.TryOpen(entry.Payload.Span, out _, out _, out _)
+        _machine is IApplyHints hints && entry.Kind == EntryKind.Command && CommandEnvelope.TryReadHeader(entry.Payload.Span, out _, out _, out _)
         && hints.IsQuick(entry.Payload[CommandEnvelope.HeaderBytes..]);
 
     private void Add(ApplyJob job)
@@ -205,9 +205,9 @@ internal sealed class ApplyQueue : IApplySink
             job.Work?.Invoke();
         }
         await ApplyPagesAsync().InPlace();
-        if (_jobs.Waiting > 0 || _idles || !HasIdleWorkLeft())
+        if (_jobs.QueueLength > 0 || _isIdleWorkQueued || !HasIdleWorkLeft())
             return;
-        _idles = true;
+        _isIdleWorkQueued = true;
         Add(new ApplyJob(default, Idle));
     }
 
@@ -226,7 +226,7 @@ internal sealed class ApplyQueue : IApplySink
 
     private void Idle()
     {
-        _idles = false;
+        _isIdleWorkQueued = false;
         if (_machine.CheckpointDue)
             RequestCheckpoint();
     }
@@ -243,9 +243,9 @@ internal sealed class ApplyQueue : IApplySink
             {
                 applied = isRetry ? _applier.Resume(_pages) : _applier.Apply(_pages);
             }
-            catch (RaftKvException e) when (e.InnerException is StorageFullException full && _room is { IsStopping: false })
+            catch (RaftKvException e) when (e.InnerException is StorageFullException full && _diskSpace is { IsStopping: false })
             {
-                await _room.WaitForRoomAsync(full).InPlace();
+                await _diskSpace.WaitForSpaceAsync(full).InPlace();
             }
             catch (Exception e) when (IsRepairable(e))
             {
@@ -263,14 +263,14 @@ internal sealed class ApplyQueue : IApplySink
         // Check before posting the results: their receiver may stop the node, and a stopping queue accepts no more work.
         if (_machine.CheckpointDue)
             RequestCheckpoint();
-        _answer(applied);
+        _post(applied);
     }
 
-    private void Checkpoint(List<TaskCompletionSource?> waiting)
+    private void Checkpoint(List<TaskCompletionSource?> waiters)
     {
         Checkpoint();
-        foreach (TaskCompletionSource? waits in waiting)
-            waits?.SetResult();
+        foreach (TaskCompletionSource? waiter in waiters)
+            waiter?.SetResult();
     }
 
     private void Checkpoint()
@@ -281,7 +281,7 @@ internal sealed class ApplyQueue : IApplySink
             {
                 _machine.Checkpoint();
                 _positions = _positions with { Durable = _machine.Durable };
-                _answer(new CheckpointedInput(Durable));
+                _post(new CheckpointedInput(Durable));
             }
         }
         catch (StorageFullException e)

@@ -33,13 +33,13 @@ internal sealed class GroupMachine
     {
         (_machine, _log, _publisher, _post) = (machine, log, publisher, post);
         _slices = machine is IAttestedMachine attested ? new SliceWorker(host, attested, post, Fail) : null;
-        Room = machine is ISpaceAwareMachine aware
-            ? new MachineDiskSpace(aware, host, work => _queue!.DoBetween(work), () => _queue!.RequestCheckpoint())
+        DiskSpace = machine is ISpaceAwareMachine aware
+            ? new MachineDiskSpace(aware, host, work => _queue!.RunBetweenBatches(work), () => _queue!.RequestCheckpoint())
             : null;
-        IStateMachine applied = options.Probe?.Intercept(Room ?? machine) ?? Room ?? machine;
+        IStateMachine applied = options.Probe?.Intercept(DiskSpace ?? machine) ?? DiskSpace ?? machine;
         Applier = new CommandApplier(
             applied, options.NodeId, session: 0, machine.Applied.Index, options.Formats, _slices is { } slices ? slices.Open : null);
-        _queue = new ApplyQueue(host, machine, Applier, _slices, Room, timer, post, FailMachine) { IsRepairable = IsRepairable };
+        _queue = new ApplyQueue(host, machine, Applier, _slices, DiskSpace, timer, post, FailMachine) { IsRepairable = IsRepairable };
         _outgoing = machine is ISnapshotMachine sending ? new OutgoingSnapshots(sending, host, _queue, publisher, post, Fail) : null;
     }
 
@@ -53,7 +53,7 @@ internal sealed class GroupMachine
     public bool IsAttested => _slices is not null;
 
     /// <summary>Whether the state machine supports snapshots.</summary>
-    public bool GivesState => _machine is ISnapshotMachine;
+    public bool SupportsSnapshots => _machine is ISnapshotMachine;
 
     /// <inheritdoc cref="IStoreMachine.Damage"/>
     public StorageCorruptException? Damage => (_machine as IStoreMachine)?.Damage;
@@ -68,27 +68,27 @@ internal sealed class GroupMachine
     public IApplySink Sink => _queue;
 
     /// <summary>Manages disk space, or null if the state machine is not space-aware.</summary>
-    public MachineDiskSpace? Room { get; }
+    public MachineDiskSpace? DiskSpace { get; }
 
     /// <summary>Pages of committed entries that wait for the machine.</summary>
     public int Waiting => _queue.Waiting;
 
     /// <inheritdoc cref="ApplyQueue.Begin"/>
-    public IQuickWork? BeginApply(bool isAwaited) => _queue.Begin(isAwaited, hasRoom: Room is not { IsShort: true });
+    public IInlineWork? BeginApply(bool isAwaited) => _queue.Begin(isAwaited, hasSpace: DiskSpace is not { IsLow: true });
 
     /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
-    public void MakeRoom()
+    public void FreeSpace()
     {
-        if (Room is null)
+        if (DiskSpace is null)
             _queue.RequestCheckpoint();
         else
-            Room.MakeRoom();
+            DiskSpace.FreeSpace();
     }
 
     /// <inheritdoc cref="IHostedGroup.TryRequestCheckpoint"/>
     public bool TryRequestCheckpoint()
     {
-        bool writesCheckpoints = GivesState || Durable != LogPosition.Zero;
+        bool writesCheckpoints = SupportsSnapshots || Durable != LogPosition.Zero;
         if (writesCheckpoints)
             _queue.RequestCheckpoint();
         return writesCheckpoints;
@@ -103,7 +103,7 @@ internal sealed class GroupMachine
     /// <summary>Stops all workers. They run the state machine's code, so one may throw; the rest are still stopped.</summary>
     public async Task StopAsync()
     {
-        Room?.Dispose();
+        DiskSpace?.Dispose();
         try
         {
             await _queue.StopAsync().ConfigureAwait(true);
@@ -130,7 +130,7 @@ internal sealed class GroupMachine
         Configuration members = _publisher.Status.Raft.Configuration;
         bool isDamaged = error.GetBaseException() is StorageCorruptException;
         bool hasOthers = members.Members().Any(member => member != _publisher.Status.NodeId && !members.IsWitness(member));
-        if (isDamaged && hasOthers && GivesState)
+        if (isDamaged && hasOthers && SupportsSnapshots)
             _log.Distrust();
         Fail(error);
     }

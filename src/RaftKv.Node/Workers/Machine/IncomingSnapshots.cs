@@ -12,24 +12,24 @@ internal sealed class IncomingSnapshots
 {
     private readonly ISnapshotMachine _machine;
     private readonly Action<Exception> _failed;
-    private readonly WorkQueue<Fetch> _begun;
+    private readonly WorkQueue<Fetch> _newFetches;
 
     // Held during every call to the state machine. The loop never takes it.
-    private readonly Lock _calling = new();
+    private readonly Lock _machineLock = new();
     private volatile Fetch? _current;
     private (Fetch Fetch, IMachineReceiver Receiver)? _open;
 
     public IncomingSnapshots(ISnapshotMachine machine, Executor threads, Action<Exception> failed)
     {
         (_machine, _failed) = (machine, failed);
-        _begun = new WorkQueue<Fetch>(threads, fetches => Prepare(fetches[^1]), failed);
+        _newFetches = new WorkQueue<Fetch>(threads, fetches => Prepare(fetches[^1]), failed);
     }
 
     /// <summary>Abandons the current fetch, and returns the receiver of a new one. Does not call the state machine.</summary>
     public IMachineReceiver Begin()
     {
         Fetch fetch = _current = new Fetch(this);
-        _begun.Add(fetch);
+        _newFetches.Add(fetch);
         return fetch;
     }
 
@@ -40,15 +40,15 @@ internal sealed class IncomingSnapshots
     public async Task StopAsync()
     {
         _current = null;
-        await _begun.StopAsync().ConfigureAwait(true);
-        lock (_calling)
+        await _newFetches.StopAsync().ConfigureAwait(true);
+        lock (_machineLock)
             Close();
     }
 
     // Frees the files of the abandoned fetch, even if the new one never receives anything.
     private void Prepare(Fetch fetch)
     {
-        lock (_calling)
+        lock (_machineLock)
             TryOpen(fetch);
     }
 
@@ -85,25 +85,25 @@ internal sealed class IncomingSnapshots
 
         public void Begin(long? length)
         {
-            lock (owner._calling)
+            lock (owner._machineLock)
                 Receiver.Begin(length);
         }
 
         public void Write(long offset, ReadOnlySpan<byte> bytes)
         {
-            lock (owner._calling)
+            lock (owner._machineLock)
                 Receiver.Write(offset, bytes);
         }
 
         public void Verify()
         {
-            lock (owner._calling)
+            lock (owner._machineLock)
                 Receiver.Verify();
         }
 
         public void Install()
         {
-            lock (owner._calling)
+            lock (owner._machineLock)
                 Receiver.Install();
         }
 

@@ -14,17 +14,17 @@ namespace RaftKv.Node.Workers;
 internal sealed class MachineDiskSpace(ISpaceAwareMachine machine, HostServices host, Action<Action> betweenBatches, Action checkpoint)
     : IStateMachine, IDisposable
 {
-    private static readonly TimeSpan LookPause = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(0.5);
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stopping = new();
     private ITimer? _timer;
-    private int _isAsked;
+    private int _isFreeQueued;
     private bool _isWaiting; // the current batch found the disk full
-    private volatile bool _isShort;
+    private volatile bool _isLow;
 
     /// <summary>Whether space is short, so that only commands that free space are accepted.</summary>
-    public bool IsShort => _isShort;
+    public bool IsLow => _isLow;
 
     /// <summary>Whether a batch that finds the disk full fails instead of waiting.</summary>
     public bool IsStopping => _stopping.IsCancellationRequested;
@@ -36,24 +36,24 @@ internal sealed class MachineDiskSpace(ISpaceAwareMachine machine, HostServices 
     public bool CheckpointDue => machine.CheckpointDue;
 
     /// <inheritdoc cref="ISpaceAwareMachine.MakesRoom"/>
-    public bool MakesRoom(ReadOnlyMemory<byte> command) => machine.MakesRoom(command);
+    public bool FreesSpace(ReadOnlyMemory<byte> command) => machine.MakesRoom(command);
 
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
         machine.Apply(commands, results);
         // While space is short, the timer checks instead, because querying the device for every batch would be slow.
-        if (!_isShort || _isWaiting)
-            Look();
+        if (!_isLow || _isWaiting)
+            CheckSpace();
         _isWaiting = false;
     }
 
     /// <summary>Reports that a batch has found the disk full. Completes on an apply thread when it is time to retry the batch.</summary>
-    public ValueTask WaitForRoomAsync(StorageFullException full)
+    public ValueTask WaitForSpaceAsync(StorageFullException full)
     {
-        Tell(full.Message);
+        ReportShortage(full.Message);
         checkpoint();
         _isWaiting = true;
-        return host.ApplyThreads.PauseAsync(LookPause, host.Time, _stopping.Token);
+        return host.ApplyThreads.PauseAsync(CheckInterval, host.Time, _stopping.Token);
     }
 
     public void Checkpoint() => machine.Checkpoint();
@@ -61,11 +61,11 @@ internal sealed class MachineDiskSpace(ISpaceAwareMachine machine, HostServices 
     /// <summary>
     /// Asks the state machine to free what it can and then to checkpoint, which frees more and allows the log before it to be released.
     /// </summary>
-    public void MakeRoom()
+    public void FreeSpace()
     {
         // A batch may be waiting for space, so queue at most one of these behind it.
-        if (Interlocked.Exchange(ref _isAsked, 1) == 0)
-            betweenBatches(MakeRoomNow);
+        if (Interlocked.Exchange(ref _isFreeQueued, 1) == 0)
+            betweenBatches(FreeSpaceNow);
     }
 
     /// <summary>Stops waiting for space. From now on, a batch that finds the disk full fails.</summary>
@@ -76,36 +76,36 @@ internal sealed class MachineDiskSpace(ISpaceAwareMachine machine, HostServices 
             _timer?.Dispose();
     }
 
-    private void MakeRoomNow()
+    private void FreeSpaceNow()
     {
-        Volatile.Write(ref _isAsked, 0);
+        Volatile.Write(ref _isFreeQueued, 0);
         machine.MakeRoom();
-        if (_isShort)
-            Look();
+        if (_isLow)
+            CheckSpace();
         checkpoint();
     }
 
-    private void Look()
+    private void CheckSpace()
     {
         if (machine.KeepHeadroom())
         {
-            Tell(null);
+            ReportShortage(null);
             return;
         }
-        Tell("the state machine's file cannot grow enough for the writes in flight");
+        ReportShortage("the state machine's file cannot grow enough for the writes in flight");
         lock (_gate)
         {
             _timer?.Dispose();
             _timer = IsStopping ? null : host.Time.CreateTimer(
-                static room => ((MachineDiskSpace)room!).MakeRoom(), this, LookPause, Timeout.InfiniteTimeSpan);
+                static state => ((MachineDiskSpace)state!).FreeSpace(), this, CheckInterval, Timeout.InfiniteTimeSpan);
         }
     }
 
-    private void Tell(string? full)
+    private void ReportShortage(string? reason)
     {
-        if (_isShort == full is not null)
+        if (_isLow == reason is not null)
             return;
-        _isShort = full is not null;
-        host.TellOfShortage(full);
+        _isLow = reason is not null;
+        host.LogSpaceShortage(reason);
     }
 }

@@ -12,7 +12,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class OutgoingSnapshots(
     ISnapshotMachine machine, HostServices host, ApplyQueue queue, StatusPublisher publisher, Action<NodeInput> post, Action<Exception> failed)
 {
-    private readonly WorkQueue<Action>? _besideApply =
+    private readonly WorkQueue<Action>? _concurrentOpens =
         machine.OpensBesideApply ? new WorkQueue<Action>(host.WorkThreads, opens => opens.ForEach(queue.DoBetweenInstalls), failed) : null;
 
     private readonly Lock _lock = new();
@@ -28,8 +28,8 @@ internal sealed class OutgoingSnapshots(
     public async Task StopAsync()
     {
         _stopping.SetResult(null);
-        if (_besideApply is not null)
-            await _besideApply.StopAsync().ConfigureAwait(true);
+        if (_concurrentOpens is not null)
+            await _concurrentOpens.StopAsync().ConfigureAwait(true);
         ServedSnapshot[] open;
         lock (_lock)
             open = [.. _open];
@@ -56,10 +56,10 @@ internal sealed class OutgoingSnapshots(
     private Task<ServedSnapshot?> TryOpenAsync(LogPosition atLeast)
     {
         TaskCompletionSource<ServedSnapshot?> opened = new();
-        if (_besideApply is not null)
-            _besideApply.Add(Open);
+        if (_concurrentOpens is not null)
+            _concurrentOpens.Add(Open);
         else
-            queue.DoBetween(Open);
+            queue.RunBetweenBatches(Open);
         return opened.Task;
 
         void Open()

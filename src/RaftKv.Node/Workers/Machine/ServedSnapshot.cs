@@ -16,12 +16,12 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, HostServices hos
     private readonly TaskCompletionSource _disposed = new();
     private readonly long? _length = snapshot.Length;
     private SnapshotDescription? _description;
-    private volatile string? _cancelled;
+    private volatile string? _cancelReason;
     private long _bytesRead;
     private int _isClosed;
 
     // Reference count: one for the open snapshot, and one for a read in flight. The last user disposes, so a cancellation never waits for the disk.
-    private int _users = 1;
+    private int _refCount = 1;
 
     /// <summary>Completes with this snapshot, or with null if the log no longer reaches back to it.</summary>
     public Task<ISnapshotReader?> Admitted => _admitted.Task;
@@ -37,8 +37,8 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, HostServices hos
 
     public int Read(long offset, Span<byte> destination)
     {
-        if (!TryUse())
-            throw new OperationCanceledException(_cancelled);
+        if (!TryAddRef())
+            throw new OperationCanceledException(_cancelReason);
         try
         {
             int count = snapshot.Read(offset, destination);
@@ -53,7 +53,7 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, HostServices hos
 
     public void Verify()
     {
-        if (!TryUse())
+        if (!TryAddRef())
             return;
         try
         {
@@ -73,7 +73,7 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, HostServices hos
 
     internal override void Cancel(string reason)
     {
-        _cancelled = reason;
+        _cancelReason = reason;
         TryClose();
     }
 
@@ -95,11 +95,11 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, HostServices hos
         _admitted.SetResult(null);
     }
 
-    private bool TryUse()
+    private bool TryAddRef()
     {
-        for (int users; (users = Volatile.Read(ref _users)) > 0;)
+        for (int refCount; (refCount = Volatile.Read(ref _refCount)) > 0;)
         {
-            if (Interlocked.CompareExchange(ref _users, users + 1, users) == users)
+            if (Interlocked.CompareExchange(ref _refCount, refCount + 1, refCount) == refCount)
                 return true;
         }
         return false;
@@ -116,7 +116,7 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, HostServices hos
     // The last user may be the loop or a timer, which must not run the state machine's code.
     private void Release()
     {
-        if (Interlocked.Decrement(ref _users) == 0)
+        if (Interlocked.Decrement(ref _refCount) == 0)
             host.WorkThreads.Add(DisposeSnapshot);
     }
 

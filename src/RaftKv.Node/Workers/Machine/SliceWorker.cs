@@ -12,7 +12,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class SliceWorker
 {
     private readonly IAttestedMachine _machine;
-    private readonly Action<NodeInput> _answer;
+    private readonly Action<NodeInput> _post;
     private readonly WorkQueue<bool> _jobs;
     private readonly Lock _lock = new();
     private OpenedSlice? _waiting;
@@ -20,11 +20,11 @@ internal sealed class SliceWorker
     // Counts snapshot installations. A slice that was opened before the latest one is discarded.
     private int _installations;
 
-    public SliceWorker(HostServices host, IAttestedMachine machine, Action<NodeInput> answer, Action<Exception> failed)
+    public SliceWorker(HostServices host, IAttestedMachine machine, Action<NodeInput> post, Action<Exception> failed)
     {
         _machine = machine;
-        _answer = answer;
-        _jobs = new WorkQueue<bool>(host.CheckpointThreads, _ => Work(), failed);
+        _post = post;
+        _jobs = new WorkQueue<bool>(host.CheckpointThreads, _ => ComputeDigest(), failed);
     }
 
     /// <summary>Opens a slice as of an entry. Called between two batches.</summary>
@@ -50,7 +50,7 @@ internal sealed class SliceWorker
         Interlocked.Exchange(ref _waiting, null)?.Slice.Dispose();
     }
 
-    private void Work()
+    private void ComputeDigest()
     {
         if (Interlocked.Exchange(ref _waiting, null) is not { } opened)
             return;
@@ -58,8 +58,8 @@ internal sealed class SliceWorker
         AttestedInput attested = Attest(opened);
         lock (_lock)
         {
-            if (opened.State == _installations)
-                _answer(attested);
+            if (opened.Installation == _installations)
+                _post(attested);
         }
     }
 
@@ -75,5 +75,5 @@ internal sealed class SliceWorker
         }
     }
 
-    private sealed record OpenedSlice(LogPosition Position, ReadOnlyMemory<byte> From, IMachineSlice Slice, int State);
+    private sealed record OpenedSlice(LogPosition Position, ReadOnlyMemory<byte> From, IMachineSlice Slice, int Installation);
 }

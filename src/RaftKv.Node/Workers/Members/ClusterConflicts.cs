@@ -14,8 +14,10 @@ namespace RaftKv.Node.Workers;
 /// <param name="clusterId">The cluster's name.</param>
 /// <param name="logger">The logger.</param>
 /// <param name="time">The clock.</param>
-/// <param name="own">Describes this member's data. Returns null while the data is being opened, because its revision would be too low then.</param>
-internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger logger, TimeProvider time, Func<MemberHistory?> own)
+/// <param name="localHistory">
+/// Describes this member's data. Returns null while the data is being opened, because its revision would be too low then.
+/// </param>
+internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger logger, TimeProvider time, Func<MemberHistory?> localHistory)
 {
     private const string Advice =
         "back up both, decide which cluster holds the data that you need, and start the members of the other one with empty directories";
@@ -27,17 +29,17 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
     private static readonly TimeSpan ReportTime = TimeSpan.FromMinutes(10);
 
     // A refused member connects again every second, so a conflict that was not seen for this long is over.
-    private static readonly TimeSpan SeenTime = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ConflictExpiry = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<(string Finding, bool IsProbed, bool IsWhole), (long MadeAt, string Report)> _reports = [];
+    private readonly Dictionary<(string Finding, bool IsProbed, bool IsIntact), (long CreatedAt, string Report)> _reports = [];
     private volatile ConflictReport? _last;
 
     /// <summary>The report of an ongoing conflict, or null.</summary>
-    public string? Present => _last is { } last && time.GetElapsedTime(last.At) < SeenTime ? last.Report : null;
+    public string? Current => _last is { } last && time.GetElapsedTime(last.At) < ConflictExpiry ? last.Report : null;
 
     /// <summary>The age and revision of this member's data.</summary>
-    public MemberHistory? Own => own();
+    public MemberHistory? LocalHistory => localHistory();
 
     /// <summary>Reports a second cluster that a handshake has revealed, and returns the full report.</summary>
     /// <param name="member">The member of the other cluster.</param>
@@ -45,25 +47,25 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
     /// <param name="other">The age and revision of that member's data, or null if its build does not send them.</param>
     public string ReportClusters(NodeId member, string finding, MemberHistory? other)
     {
-        if (Own is not { } history)
+        if (LocalHistory is not { } history)
             return finding;
         string report = Compare(finding, Describe($"member {self}", history), Describe($"member {member}", other));
-        return Publish((finding, IsProbed: false, IsWhole: other is not null), report, NodeLog.ClustersMet);
+        return Publish((finding, IsProbed: false, IsIntact: other is not null), report, NodeLog.ClustersMet);
     }
 
-    /// <inheritdoc cref="IPeerPort.ReportClusters"/>
-    public void ReportClusters(PeerReport one, PeerReport other)
+    /// <inheritdoc cref="IPeerFinderHost.ReportClusterMismatch"/>
+    public void ReportClusters(PeerReport first, PeerReport other)
     {
-        string finding = IdentityConflicts.TwoClusters(clusterId, (one.Node, one.Cluster), (other.Node, other.Cluster));
-        Publish((finding, IsProbed: true, IsWhole: true), Compare(finding, Describe(one), Describe(other)), NodeLog.Conflict);
+        string finding = IdentityConflicts.DescribeClusterMismatch(clusterId, (first.Node, first.Cluster), (other.Node, other.Cluster));
+        Publish((finding, IsProbed: true, IsIntact: true), Compare(finding, Describe(first), Describe(other)), NodeLog.Conflict);
     }
 
     /// <summary>Reports that another process uses this member's ID.</summary>
-    /// <param name="where">What is known about the other process, as part of a sentence.</param>
+    /// <param name="location">What is known about the other process, as part of a sentence.</param>
     /// <param name="isProbed">Whether a probe found it.</param>
-    public void ReportDuplicate(string where, bool isProbed) => Publish(
-        (where, isProbed, IsWhole: true),
-        $"two processes claim to be member {self}, and {where}. Settings or a data directory were copied, or two stores that ran alone have met; "
+    public void ReportDuplicate(string location, bool isProbed) => Publish(
+        (location, isProbed, IsIntact: true),
+        $"two processes claim to be member {self}, and {location}. Settings or a data directory were copied, or two stores that ran alone have met; "
         + IdentityConflicts.DuplicateAdvice,
         isProbed ? NodeLog.Conflict : NodeLog.SameNodeId);
 
@@ -71,23 +73,23 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
     private static string Compare(string finding, params string[] members) =>
         $"{finding}: {string.Join(", ", members.Order(StringComparer.Ordinal))}; {Advice}";
 
-    private string Publish((string Finding, bool IsProbed, bool IsWhole) key, string report, Action<ILogger, NodeId, string> log)
+    private string Publish((string Finding, bool IsProbed, bool IsIntact) key, string report, Action<ILogger, NodeId, string> log)
     {
         lock (_lock)
         {
-            if (_reports.TryGetValue(key, out (long MadeAt, string Report) known) && time.GetElapsedTime(known.MadeAt) < ReportTime)
-                return Seen(known.Report);
+            if (_reports.TryGetValue(key, out (long CreatedAt, string Report) known) && time.GetElapsedTime(known.CreatedAt) < ReportTime)
+                return MarkSeen(known.Report);
             if (_reports.Count >= ReportsMax)
                 _reports.Clear();
             _reports[key] = (time.GetTimestamp(), report);
         }
         // Update the status first, so that a caller that reacts to the log entry finds the conflict there.
-        Seen(report);
+        MarkSeen(report);
         log(logger, self, report);
         return report;
     }
 
-    private string Seen(string report) => (_last = new ConflictReport(report, time.GetTimestamp())).Report;
+    private string MarkSeen(string report) => (_last = new ConflictReport(report, time.GetTimestamp())).Report;
 
     private string Describe(PeerReport node) => Describe(
         $"{PeerText.Member(node.Node, node.Address)} ({node.Cluster:x16})",
@@ -95,13 +97,14 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
 
     private string Describe(string member, MemberHistory? history)
     {
-        if (history is not { } told)
+        if (history is not { } reported)
             return $"{member} does not report its age and revision";
-        string holds = string.Create(CultureInfo.InvariantCulture, $"{member} is at {(told.IsRevision ? "revision" : "entry")} {told.Count}");
-        if (told.SinceSeconds <= 0 || told.SinceSeconds > DateTimeOffset.MaxValue.ToUnixTimeSeconds())
-            return holds;
-        DateTimeOffset since = DateTimeOffset.FromUnixTimeSeconds(told.SinceSeconds);
-        return string.Create(CultureInfo.InvariantCulture, $"{holds} and {Age(time.GetUtcNow() - since)} old (since {since:u})");
+        string description = string.Create(
+            CultureInfo.InvariantCulture, $"{member} is at {(reported.IsRevision ? "revision" : "entry")} {reported.Count}");
+        if (reported.SinceSeconds <= 0 || reported.SinceSeconds > DateTimeOffset.MaxValue.ToUnixTimeSeconds())
+            return description;
+        DateTimeOffset since = DateTimeOffset.FromUnixTimeSeconds(reported.SinceSeconds);
+        return string.Create(CultureInfo.InvariantCulture, $"{description} and {Age(time.GetUtcNow() - since)} old (since {since:u})");
     }
 
     private static string Age(TimeSpan age) => age switch

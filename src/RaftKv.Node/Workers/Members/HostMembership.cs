@@ -7,16 +7,16 @@ namespace RaftKv.Node.Workers;
 /// <summary>Routes membership requests from other nodes to the target group.</summary>
 internal sealed class HostMembership(Func<GroupId, IHostedGroup?> find) : IMembershipHandler
 {
-    public async Task<MembershipAnswer> ChangeAsync(MembershipRequest request)
+    public async Task<MembershipResponse> ChangeAsync(MembershipRequest request)
     {
         if (find(request.Group) is not { } group)
-            return new MembershipAnswer(MembershipVerdict.NotLeader, NodeId.None, "", $"group {request.Group} does not run here");
+            return new MembershipResponse(MembershipVerdict.NotLeader, NodeId.None, "", $"group {request.Group} does not run here");
         if (request.Change.IsLookup)
             return Find(group, request.Change.Address!);
         try
         {
             await group.ChangeAsync(request.Change).InPlace();
-            return Answer(group, MembershipVerdict.Done, group.Status.Raft.Leader, "");
+            return CreateResponse(group, MembershipVerdict.Done, group.Status.Raft.Leader, "");
         }
         catch (RaftKvException e)
         {
@@ -29,24 +29,24 @@ internal sealed class HostMembership(Func<GroupId, IHostedGroup?> find) : IMembe
                 RaftKvError.LearnerNotReady => MembershipVerdict.LearnerNotReady,
                 _ => MembershipVerdict.NotDone,
             };
-            return Answer(group, verdict, e.LeaderHint ?? NodeId.None, e.Message);
+            return CreateResponse(group, verdict, e.LeaderHint ?? NodeId.None, e.Message);
         }
     }
 
-    private static MembershipAnswer Find(IHostedGroup group, string address)
+    private static MembershipResponse Find(IHostedGroup group, string address)
     {
         Configuration configuration = group.Status.Raft.Configuration;
         foreach (NodeId member in configuration.Members())
         {
             if (configuration.AddressOf(member) == address)
-                return new MembershipAnswer(MembershipVerdict.Done, member, address, "");
+                return new MembershipResponse(MembershipVerdict.Done, member, address, "");
         }
-        return new MembershipAnswer(MembershipVerdict.NotDone, NodeId.None, "", $"no member has the address {address}");
+        return new MembershipResponse(MembershipVerdict.NotDone, NodeId.None, "", $"no member has the address {address}");
     }
 
-    private static MembershipAnswer Answer(IHostedGroup group, MembershipVerdict verdict, NodeId leader, string reason)
+    private static MembershipResponse CreateResponse(IHostedGroup group, MembershipVerdict verdict, NodeId leader, string reason)
     {
         Configuration configuration = group.Status.Raft.Configuration;
-        return new MembershipAnswer(verdict, leader, configuration.AddressOf(leader) ?? "", reason);
+        return new MembershipResponse(verdict, leader, configuration.AddressOf(leader) ?? "", reason);
     }
 }

@@ -10,10 +10,10 @@ namespace RaftKv.Node.Workers;
 /// request is idempotent, so the next start recovers from a crash at any point.
 /// </summary>
 internal sealed class JoinWorker(
-    IHostedGroup group, ITransport transport, HostServices host, RaftNodeOptions options, EndPoint own)
+    IHostedGroup group, ITransport transport, HostServices host, RaftNodeOptions options, EndPoint localAddress)
 {
-    private readonly Backoff _pause = Backoff.ForMembers((ulong)host.Scheduler.NextRandom());
-    private readonly MembershipRequest _request = new(group.Id, MembershipChange.Add(options.NodeId, own));
+    private readonly Backoff _backoff = Backoff.ForMembers((ulong)host.Scheduler.NextRandom());
+    private readonly MembershipRequest _request = new(group.Id, MembershipChange.Add(options.NodeId, localAddress));
     private NodeId _leader;
     private EndPoint _address = options.JoinThrough!;
     private string _loggedReason = "";
@@ -23,44 +23,44 @@ internal sealed class JoinWorker(
     {
         while (!stopping.IsCancellationRequested && !group.Status.Raft.Configuration.IsMember(options.NodeId))
         {
-            MembershipReply reply = await AskAsync(stopping).ConfigureAwait(true);
-            if (reply.Answer?.Verdict == MembershipVerdict.Done)
+            MembershipCallResult reply = await RequestJoinAsync(stopping).ConfigureAwait(true);
+            if (reply.Response?.Verdict == MembershipVerdict.Done)
             {
                 NodeLog.JoinDone(host.Logger, options.NodeId, group.Id, _address);
                 return;
             }
             if (stopping.IsCancellationRequested)
                 return;
-            if (!TryFollowRedirect(reply.Answer))
+            if (!TryFollowRedirect(reply.Response))
             {
-                Tell(reply.Answer?.Reason ?? reply.Reason);
+                LogRefusal(reply.Response?.Reason ?? reply.Reason);
                 (_leader, _address) = (NodeId.None, options.JoinThrough!);
-                await Pause.ForAsync(_pause.Next(), host.Time, stopping).ConfigureAwait(true);
+                await Pause.ForAsync(_backoff.Next(), host.Time, stopping).ConfigureAwait(true);
             }
         }
     }
 
-    private async Task<MembershipReply> AskAsync(CancellationToken stopping)
+    private async Task<MembershipCallResult> RequestJoinAsync(CancellationToken stopping)
     {
         // The leader responds within its own request timeout, which may be longer than this node's.
-        using CancellationTokenSource patience = new(2 * options.RequestTimeout, host.Time);
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, stopping);
-        return await ((TcpTransport)transport).AskMembershipAsync(_leader, _address, _request, either.Token).ConfigureAwait(true);
+        using CancellationTokenSource timeout = new(2 * options.RequestTimeout, host.Time);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        return await ((TcpTransport)transport).RequestMembershipAsync(_leader, _address, _request, linked.Token).ConfigureAwait(true);
     }
 
     // Follows only one redirect from the known member, because a deposed leader's hint is unreliable.
-    private bool TryFollowRedirect(MembershipAnswer? answer)
+    private bool TryFollowRedirect(MembershipResponse? response)
     {
-        if (_leader != NodeId.None || answer is not { Verdict: MembershipVerdict.NotLeader } || answer.Leader == NodeId.None
-            || !MemberEndPoint.TryParse(answer.LeaderAddress, out EndPoint? address))
+        if (_leader != NodeId.None || response is not { Verdict: MembershipVerdict.NotLeader } || response.Leader == NodeId.None
+            || !MemberEndPoint.TryParse(response.LeaderAddress, out EndPoint? address))
         {
             return false;
         }
-        (_leader, _address) = (answer.Leader, address);
+        (_leader, _address) = (response.Leader, address);
         return true;
     }
 
-    private void Tell(string reason)
+    private void LogRefusal(string reason)
     {
         if (reason == _loggedReason)
             return;

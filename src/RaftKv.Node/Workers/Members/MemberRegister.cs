@@ -10,59 +10,59 @@ namespace RaftKv.Node.Workers;
 /// only if the configuration records it with the same incarnation, because an identity is generated only after all members are recorded
 /// (<see cref="RaftOptions.GroupIdentity"/>). A member without data may be new, or may have lost its disk.
 /// </remarks>
-internal sealed class MemberRegister(NodeId self, string clusterId, long run, ClusterConflicts? conflicts = null) : IMemberRegister
+internal sealed class MemberRegister(NodeId self, string clusterId, long processId, ClusterConflicts? conflicts = null) : IMemberRegister
 {
     // Release 4ad1ca47 recognizes RefusalCode.HasCluster by these words, so they must not change.
-    private const string HoldsAnother = "holds the data of the cluster";
+    private const string HasClusterText = "holds the data of the cluster";
     private const string NotOfThisCluster = "has an empty data directory and does not belong to the cluster";
 
     private readonly Lock _lock = new();
     private readonly SortedList<GroupId, Entry> _groups = [];
 
     // Includes removed members, because they must be able to connect to learn of their removal.
-    private readonly HashSet<(GroupId Group, MemberIncarnation Disk)> _disks = [];
+    private readonly HashSet<(GroupId Group, MemberIncarnation Disk)> _incarnations = [];
 
     // Members that have reported that they have a group's data, until the group's driver collects them.
     private readonly Dictionary<GroupId, HashSet<NodeId>> _holders = [];
 
     // Initial members that accept connections but have not yet reported whether they have a group's data.
-    private readonly HashSet<NodeId> _due = [];
+    private readonly HashSet<NodeId> _awaitedMembers = [];
 
-    public string? Holding
+    public string? ExistingClusterNotice
     {
         get
         {
             lock (_lock)
-                return _groups.Values.Any(group => group.Disk != 0) ? $"member {self} {HoldsAnother} {clusterId}" : null;
+                return _groups.Values.Any(group => group.Incarnation != 0) ? $"member {self} {HasClusterText} {clusterId}" : null;
         }
     }
 
     public Action Changed { private get; set; } = static () => { };
 
     /// <summary>Called when a new configuration takes effect in a group, committed or not.</summary>
-    public void Follow(GroupId group, Configuration present)
+    public void OnConfigurationChanged(GroupId group, Configuration current)
     {
         lock (_lock)
         {
-            _groups[group] = _groups.GetValueOrDefault(group) with { Present = present };
-            foreach (MemberIncarnation disk in present.Incarnations)
-                _disks.Add((group, disk));
+            _groups[group] = _groups.GetValueOrDefault(group) with { Current = current };
+            foreach (MemberIncarnation incarnation in current.Incarnations)
+                _incarnations.Add((group, incarnation));
         }
     }
 
     /// <summary>Called when a group's configuration is known to be committed.</summary>
     /// <param name="group">The group.</param>
     /// <param name="committed">The configuration.</param>
-    /// <param name="disk">This member's incarnation in the group.</param>
-    public void Commit(GroupId group, Configuration committed, long disk)
+    /// <param name="incarnation">This member's incarnation in the group.</param>
+    public void Commit(GroupId group, Configuration committed, long incarnation)
     {
         Entry former;
         lock (_lock)
         {
             former = _groups.GetValueOrDefault(group);
-            _groups[group] = former with { Identity = committed.Identity, Disk = disk };
+            _groups[group] = former with { Identity = committed.Identity, Incarnation = incarnation };
         }
-        if (former.Disk == 0 || former.Identity != committed.Identity)
+        if (former.Incarnation == 0 || former.Identity != committed.Identity)
             Changed();
     }
 
@@ -90,14 +90,14 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
             return _holders.Remove(group, out HashSet<NodeId>? holders) ? holders : [];
     }
 
-    public void Answered(NodeId member, MemberStatement? statement, bool holdsCluster)
+    public void RecordResponse(NodeId member, MemberIdentityInfo? identityInfo, bool hasCluster)
     {
         lock (_lock)
         {
-            foreach (GroupId group in holdsCluster ? _groups.Keys : statement?.Groups.Select(stated => stated.Group) ?? [])
+            foreach (GroupId group in hasCluster ? _groups.Keys : identityInfo?.Groups.Select(reported => reported.Group) ?? [])
             {
                 // Only initial members need this, and only until they have committed data.
-                if (!_groups.TryGetValue(group, out Entry own) || own.Disk != 0 || !own.Has(member))
+                if (!_groups.TryGetValue(group, out Entry local) || local.Incarnation != 0 || !local.HasMember(member))
                     continue;
                 if (!_holders.TryGetValue(group, out HashSet<NodeId>? holders))
                     _holders.Add(group, holders = []);
@@ -110,66 +110,67 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
     public bool IsResponseDue(NodeId member)
     {
         lock (_lock)
-            return _due.Contains(member);
+            return _awaitedMembers.Contains(member);
     }
 
     public void SetResponseDue(NodeId member, bool isDue)
     {
         lock (_lock)
         {
-            if (isDue && _groups.Values.Any(own => own.Disk == 0 && own.Has(member)))
-                _due.Add(member);
+            if (isDue && _groups.Values.Any(local => local.Incarnation == 0 && local.HasMember(member)))
+                _awaitedMembers.Add(member);
             else
-                _due.Remove(member);
+                _awaitedMembers.Remove(member);
         }
     }
 
-    public void ReportDuplicate(string where) => conflicts?.ReportDuplicate(where, isProbed: false);
+    public void ReportDuplicate(string details) => conflicts?.ReportDuplicate(details, isProbed: false);
 
-    public MemberStatement StatementTo(NodeId to)
+    public MemberIdentityInfo IdentityInfoFor(NodeId to)
     {
         lock (_lock)
         {
-            GroupStatement[] history = conflicts?.Own is { } own ? [own.ToRow()] : [];
-            GroupStatement[] groups =
+            GroupIdentityInfo[] history = conflicts?.LocalHistory is { } local ? [local.ToRow()] : [];
+            GroupIdentityInfo[] groups =
             [
-                .. _groups.Where(pair => pair.Value.Disk != 0).OrderBy(pair => !pair.Value.Has(to)).Take(MemberStatement.GroupsMax - history.Length)
-                    .Select(pair => new GroupStatement(pair.Key, pair.Value.Identity, pair.Value.Disk)),
+                .. _groups.Where(pair => pair.Value.Incarnation != 0).OrderBy(pair => !pair.Value.HasMember(to)).Take(
+                    MemberIdentityInfo.GroupsMax - history.Length)
+                    .Select(pair => new GroupIdentityInfo(pair.Key, pair.Value.Identity, pair.Value.Incarnation)),
             ];
             // Omit the history row if there are no groups, because a statement without rows means that the directory is empty.
-            return new MemberStatement(run, groups.Length == 0 ? [] : [.. groups, .. history]);
+            return new MemberIdentityInfo(processId, groups.Length == 0 ? [] : [.. groups, .. history]);
         }
     }
 
-    public string? Judge(NodeId member, MemberStatement? statement, bool mayBeNew = false)
+    public string? FindClusterMismatch(NodeId member, MemberIdentityInfo? identityInfo, bool mayBeNew = false)
     {
-        if (statement is null)
+        if (identityInfo is null)
             return null;
-        string? foreign = null;
+        string? mismatch = null;
         lock (_lock)
         {
-            if (statement.Groups.Count == 0)
-                return mayBeNew || AcceptsEmptyMember(member) ? null : New(member);
-            foreach (GroupStatement stated in statement.Groups)
+            if (identityInfo.Groups.Count == 0)
+                return mayBeNew || AcceptsEmptyMember(member) ? null : DescribeEmptyMember(member);
+            foreach (GroupIdentityInfo reported in identityInfo.Groups)
             {
-                if (!_groups.TryGetValue(stated.Group, out Entry own) || own.Identity == 0)
+                if (!_groups.TryGetValue(reported.Group, out Entry local) || local.Identity == 0)
                     continue;
                 // One shared identity proves that the directories belong to the same cluster, whatever happened to other groups.
-                if (stated.Identity == own.Identity)
+                if (reported.Identity == local.Identity)
                     return null;
-                if (IdentityConflicts.AreTwoClusters(stated.Identity, own.Identity))
-                    foreign ??= IdentityConflicts.TwoClusters(clusterId, (member, stated.Identity), (self, own.Identity));
-                else if (!IsOnRecord(own, member, stated))
-                    foreign ??= Unknown(member, stated.Group);
+                if (IdentityConflicts.AreDifferentClusters(reported.Identity, local.Identity))
+                    mismatch ??= IdentityConflicts.DescribeClusterMismatch(clusterId, (member, reported.Identity), (self, local.Identity));
+                else if (!IsOnRecord(local, member, reported))
+                    mismatch ??= DescribeUnknownHistory(member, reported.Group);
             }
         }
-        return foreign is null || conflicts is null ? foreign : conflicts.ReportClusters(member, foreign, MemberHistory.Of(statement));
+        return mismatch is null || conflicts is null ? mismatch : conflicts.ReportClusters(member, mismatch, MemberHistory.Of(identityInfo));
     }
 
     // Also accepts a member that is being added, which is recorded without an incarnation.
-    private bool IsOnRecord(Entry own, NodeId member, GroupStatement stated) =>
-        (own.Has(member) && own.Present!.IncarnationOf(member) == 0)
-        || _disks.Contains((stated.Group, new MemberIncarnation(member, stated.Disk)));
+    private bool IsOnRecord(Entry local, NodeId member, GroupIdentityInfo reported) =>
+        (local.HasMember(member) && local.Current!.IncarnationOf(member) == 0)
+        || _incarnations.Contains((reported.Group, new MemberIncarnation(member, reported.Incarnation)));
 
     // Until an identity exists, any empty member is accepted: a late initial member cannot be distinguished from a member of another cluster.
     private bool AcceptsEmptyMember(NodeId member)
@@ -177,23 +178,23 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
         bool isIdentified = false;
         foreach (Entry group in _groups.Values)
         {
-            if (group.Has(member))
+            if (group.HasMember(member))
                 return true;
             isIdentified |= group.Identity != 0;
         }
         return !isIdentified;
     }
 
-    private string New(NodeId member) =>
+    private string DescribeEmptyMember(NodeId member) =>
         $"member {member} {NotOfThisCluster} {clusterId} of member {self}; "
         + "add it with ClusterMembers.AddAsync, or start it with JoinThrough instead of Members";
 
-    private string Unknown(NodeId member, GroupId group) =>
+    private string DescribeUnknownHistory(NodeId member, GroupId group) =>
         $"the data directory of member {member} holds a history of group {group} that is not known in the cluster {clusterId} of member {self}";
 
     // The current configuration, and the committed identity and incarnation. Disk is 0 until a configuration is committed.
-    private readonly record struct Entry(Configuration? Present, long Identity, long Disk)
+    private readonly record struct Entry(Configuration? Current, long Identity, long Incarnation)
     {
-        public bool Has(NodeId member) => Present?.IsMember(member) == true;
+        public bool HasMember(NodeId member) => Current?.IsMember(member) == true;
     }
 }

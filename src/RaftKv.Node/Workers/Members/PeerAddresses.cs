@@ -11,21 +11,21 @@ namespace RaftKv.Node.Workers;
 internal sealed class PeerAddresses
 {
     // Each node's addresses, with the newest last.
-    private readonly Dictionary<NodeId, List<CountedAddress>> _words = [];
+    private readonly Dictionary<NodeId, List<CountedAddress>> _addresses = [];
 
-    public bool Contains(NodeId node) => _words.ContainsKey(node);
+    public bool Contains(NodeId node) => _addresses.ContainsKey(node);
 
     /// <summary>Returns each node's current address.</summary>
-    public Dictionary<NodeId, EndPoint> ToDictionary() => _words.ToDictionary(pair => pair.Key, pair => pair.Value[^1].Address);
+    public Dictionary<NodeId, EndPoint> ToDictionary() => _addresses.ToDictionary(pair => pair.Key, pair => pair.Value[^1].Address);
 
     /// <summary>Records that a group has a node at an address. Returns true if the node or the address is new.</summary>
     public bool Add(NodeId node, EndPoint address)
     {
-        if (!_words.TryGetValue(node, out List<CountedAddress>? words))
-            _words.Add(node, words = []);
-        CountedAddress? known = words.Find(word => word.Address.Equals(address));
+        if (!_addresses.TryGetValue(node, out List<CountedAddress>? addresses))
+            _addresses.Add(node, addresses = []);
+        CountedAddress? known = addresses.Find(entry => entry.Address.Equals(address));
         if (known is null)
-            words.Add(new CountedAddress(address) { Groups = 1 });
+            addresses.Add(new CountedAddress(address) { Groups = 1 });
         else
             known.Groups++;
         return known is null;
@@ -39,15 +39,15 @@ internal sealed class PeerAddresses
     public bool Remove(NodeId node, EndPoint address, out EndPoint? last)
     {
         last = null;
-        List<CountedAddress> words = _words[node];
-        int at = words.FindIndex(word => word.Address.Equals(address));
-        if (--words[at].Groups > 0)
+        List<CountedAddress> addresses = _addresses[node];
+        int index = addresses.FindIndex(entry => entry.Address.Equals(address));
+        if (--addresses[index].Groups > 0)
             return false;
-        bool held = at == words.Count - 1;
-        words.RemoveAt(at);
-        if (words.Count > 0)
-            return held;
-        _words.Remove(node);
+        bool wasCurrent = index == addresses.Count - 1;
+        addresses.RemoveAt(index);
+        if (addresses.Count > 0)
+            return wasCurrent;
+        _addresses.Remove(node);
         last = address;
         return true;
     }

@@ -10,7 +10,7 @@ namespace RaftKv.Node.Workers;
 /// A non-member that connects may be the leader of a newer configuration, or a removed member with an older one. Both need a response. So does a
 /// departing member, because a departing leader counts the acknowledgements of its own removal. Such guests stay until newer guests evict them.
 /// </remarks>
-internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndPoint> given)
+internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndPoint> configured)
 {
     // A sender with many node IDs can evict only guests, never members.
     private const int GuestsMax = 16;
@@ -22,12 +22,12 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     private ITransport? _transport;
 
     /// <summary>Starts keeping a transport's peers up to date.</summary>
-    public void Serve(ITransport transport)
+    public void Attach(ITransport transport)
     {
         lock (_lock)
         {
             _transport = transport;
-            Tell();
+            UpdateTransport();
         }
     }
 
@@ -37,19 +37,19 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         lock (_lock)
         {
             // On a host with many groups, most have the same members, so adding a group usually leaves the peers unchanged.
-            bool isNews = _groups.Count == 0;
+            bool hasChanged = _groups.Count == 0;
             foreach (NodeId member in configuration.Members())
             {
                 if (AddressOf(configuration, member) is not { } address || !_members.Add(member, address))
                     continue;
-                isNews = true;
-                Dismiss(member);
+                hasChanged = true;
+                RemoveGuest(member);
             }
             if (_groups.TryGetValue(group, out Configuration? former))
-                isNews |= Forget(former);
+                hasChanged |= RemoveMembers(former);
             _groups[group] = configuration;
-            if (isNews)
-                Tell();
+            if (hasChanged)
+                UpdateTransport();
         }
     }
 
@@ -60,53 +60,53 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         {
             if (!_groups.Remove(group, out Configuration? former))
                 return;
-            bool isNews = Forget(former);
-            if (isNews || _groups.Count == 0)
-                Tell();
+            bool hasChanged = RemoveMembers(former);
+            if (hasChanged || _groups.Count == 0)
+                UpdateTransport();
         }
     }
 
     /// <summary>Called when a node that is not a peer has connected.</summary>
-    public void Knocked(NodeId node, EndPoint address)
+    public void OnNonPeerConnected(NodeId node, EndPoint address)
     {
         lock (_lock)
         {
             if (node == self || _members.Contains(node))
                 return;
-            Invite(node, address);
-            Tell();
+            AddGuest(node, address);
+            UpdateTransport();
         }
     }
 
     // Returns true if the peers or their addresses have changed.
-    private bool Forget(Configuration configuration)
+    private bool RemoveMembers(Configuration configuration)
     {
-        bool isNews = false;
+        bool hasChanged = false;
         foreach (NodeId member in configuration.Members())
         {
             if (AddressOf(configuration, member) is not { } address)
                 continue;
-            isNews |= _members.Remove(member, address, out EndPoint? last);
+            hasChanged |= _members.Remove(member, address, out EndPoint? last);
             if (last is not null)
-                Invite(member, last);
+                AddGuest(member, last);
         }
-        return isNews;
+        return hasChanged;
     }
 
     private EndPoint? AddressOf(Configuration configuration, NodeId member) =>
         MemberEndPoint.TryParse(configuration.AddressOf(member) ?? "", out EndPoint? address)
             ? address
-            : given.GetValueOrDefault(member);
+            : configured.GetValueOrDefault(member);
 
-    private void Invite(NodeId node, EndPoint address)
+    private void AddGuest(NodeId node, EndPoint address)
     {
-        Dismiss(node);
+        RemoveGuest(node);
         _guests.AddLast(KeyValuePair.Create(node, address));
         if (_guests.Count > GuestsMax)
             _guests.RemoveFirst();
     }
 
-    private void Dismiss(NodeId node)
+    private void RemoveGuest(NodeId node)
     {
         for (LinkedListNode<KeyValuePair<NodeId, EndPoint>>? guest = _guests.First; guest is not null; guest = guest.Next)
         {
@@ -118,11 +118,11 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         }
     }
 
-    private void Tell()
+    private void UpdateTransport()
     {
         if (_transport is null)
             return;
-        Dictionary<NodeId, EndPoint> peers = _groups.Count == 0 ? given.ToDictionary() : _members.ToDictionary();
+        Dictionary<NodeId, EndPoint> peers = _groups.Count == 0 ? configured.ToDictionary() : _members.ToDictionary();
         foreach ((NodeId node, EndPoint address) in _guests)
             peers[node] = address;
         _transport.UpdatePeers(peers);

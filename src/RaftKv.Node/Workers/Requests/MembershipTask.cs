@@ -6,13 +6,13 @@ namespace RaftKv.Node.Workers;
 /// <summary>An awaitable membership change.</summary>
 internal sealed class MembershipTask(MembershipChange change) : MembershipInput(change)
 {
-    private readonly TaskCompletionSource _over = new();
+    private readonly TaskCompletionSource _completion = new();
 
-    public Task Task => _over.Task;
+    public Task Task => _completion.Task;
 
-    protected internal override void Succeed() => _over.SetResult();
+    protected internal override void Succeed() => _completion.SetResult();
 
-    protected internal override void Fail(RaftKvException reason) => _over.SetException(reason);
+    protected internal override void Fail(RaftKvException reason) => _completion.SetException(reason);
 
     /// <summary>Submits a membership change or a leadership transfer to the local driver.</summary>
     public static Task RunAsync(MembershipChange change, RaftStatus status, Action<RequestInput> post)

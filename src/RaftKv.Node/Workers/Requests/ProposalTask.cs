@@ -8,34 +8,34 @@ namespace RaftKv.Node.Workers;
 /// <summary>An awaitable proposal. The object is pooled, and is reused after its result has been taken.</summary>
 internal sealed class ProposalTask : ProposalInput
 {
-    private readonly Awaited<CommandResult> _awaited;
+    private readonly RequestCompletion<CommandResult> _awaited;
     private RequestLimit _limit = null!;
     private NodeMetrics _metrics = null!;
     private int _payloadBytes;
     private long _start;
-    private bool _endsCommitted;
+    private bool _completesOnCommit;
 
     /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
-    public ProposalTask() => _awaited = new Awaited<CommandResult>(Release);
+    public ProposalTask() => _awaited = new RequestCompletion<CommandResult>(Release);
 
     public ValueTask<CommandResult> Task => _awaited.Task;
 
-    internal override bool EndsCommitted => _endsCommitted;
+    internal override bool CompletesOnCommit => _completesOnCommit;
 
     /// <summary>Begins a proposal.</summary>
     /// <param name="payload">The command, which is copied.</param>
     /// <param name="limit">The limit that is released when the proposal ends.</param>
     /// <param name="metrics">Records the outcome and the latency.</param>
     /// <param name="pool">The pool for the copy's buffer, or null to allocate one.</param>
-    /// <param name="endsCommitted">Whether the caller needs no result, so that the proposal may complete on commit.</param>
+    /// <param name="completesOnCommit">Whether the caller needs no result, so that the proposal may complete on commit.</param>
     public static ProposalTask Begin(
-        ReadOnlySpan<byte> payload, RequestLimit limit, NodeMetrics metrics, EnvelopePool? pool, bool endsCommitted)
+        ReadOnlySpan<byte> payload, RequestLimit limit, NodeMetrics metrics, EnvelopePool? pool, bool completesOnCommit)
     {
-        ProposalTask begun = SharedPool<ProposalTask>.Take();
-        begun.Renew(payload, pool);
-        (begun._limit, begun._metrics, begun._endsCommitted) = (limit, metrics, endsCommitted);
-        (begun._payloadBytes, begun._start) = (payload.Length, metrics.Start());
-        return begun;
+        ProposalTask proposal = SharedPool<ProposalTask>.Rent();
+        proposal.Reset(payload, pool);
+        (proposal._limit, proposal._metrics, proposal._completesOnCommit) = (limit, metrics, completesOnCommit);
+        (proposal._payloadBytes, proposal._start) = (payload.Length, metrics.Start());
+        return proposal;
     }
 
     /// <summary>Lets a token cancel the wait. The proposal itself continues, and still counts against the limit.</summary>
@@ -58,10 +58,10 @@ internal sealed class ProposalTask : ProposalInput
     private void Release()
     {
         // Do not pool a proposal that completes on commit, because the driver's queue of uncommitted proposals may still refer to it.
-        if (_endsCommitted)
+        if (_completesOnCommit)
             return;
-        Forget();
+        ClearEnvelope();
         (_limit, _metrics) = (null!, null!);
-        SharedPool<ProposalTask>.GiveBack(this);
+        SharedPool<ProposalTask>.Return(this);
     }
 }

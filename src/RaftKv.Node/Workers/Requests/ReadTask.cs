@@ -8,25 +8,25 @@ namespace RaftKv.Node.Workers;
 /// <summary>An awaitable read. The object is pooled, and is reused after the wait has ended.</summary>
 internal sealed class ReadTask : ReadInput
 {
-    private readonly Awaited<bool> _awaited;
+    private readonly RequestCompletion<bool> _awaited;
     private RequestLimit _limit = null!;
     private NodeMetrics _metrics = null!;
     private long _start;
 
     /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
-    public ReadTask() => _awaited = new Awaited<bool>(Release);
+    public ReadTask() => _awaited = new RequestCompletion<bool>(Release);
 
-    public ValueTask Task => _awaited.End;
+    public ValueTask Task => _awaited.VoidTask;
 
     /// <summary>Begins a read.</summary>
     /// <param name="limit">The limit that is released when the read ends.</param>
     /// <param name="metrics">Records the outcome and the latency.</param>
     public static ReadTask Begin(RequestLimit limit, NodeMetrics metrics)
     {
-        ReadTask begun = SharedPool<ReadTask>.Take();
-        begun.Renew();
-        (begun._limit, begun._metrics, begun._start) = (limit, metrics, metrics.Start());
-        return begun;
+        ReadTask read = SharedPool<ReadTask>.Rent();
+        read.Reset();
+        (read._limit, read._metrics, read._start) = (limit, metrics, metrics.Start());
+        return read;
     }
 
     /// <summary>Lets a token cancel the wait.</summary>
@@ -49,6 +49,6 @@ internal sealed class ReadTask : ReadInput
     private void Release()
     {
         (_limit, _metrics) = (null!, null!);
-        SharedPool<ReadTask>.GiveBack(this);
+        SharedPool<ReadTask>.Return(this);
     }
 }

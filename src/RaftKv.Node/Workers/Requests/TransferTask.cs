@@ -6,11 +6,11 @@ namespace RaftKv.Node.Workers;
 /// <summary>An awaitable leadership transfer.</summary>
 internal sealed class TransferTask(NodeId? target) : TransferInput(target)
 {
-    private readonly TaskCompletionSource<NodeId> _over = new();
+    private readonly TaskCompletionSource<NodeId> _completion = new();
 
-    public Task<NodeId> Task => _over.Task;
+    public Task<NodeId> Task => _completion.Task;
 
-    protected internal override void Succeed(NodeId leader) => _over.SetResult(leader);
+    protected internal override void Succeed(NodeId leader) => _completion.SetResult(leader);
 
-    protected internal override void Fail(RaftKvException reason) => _over.SetException(reason);
+    protected internal override void Fail(RaftKvException reason) => _completion.SetException(reason);
 }

@@ -25,7 +25,7 @@ internal sealed class LeaderChanges
     }
 
     /// <summary>Returns the newest change as soon as it differs from the one that the caller knows.</summary>
-    public async Task<LeaderChange> AfterAsync(LeaderChange? known, CancellationToken cancellationToken)
+    public async Task<LeaderChange> WaitForChangeAsync(LeaderChange? known, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -41,9 +41,9 @@ internal sealed class LeaderChanges
     }
 
     /// <summary>Handles the core's events in order. A role change precedes the leader change that it causes.</summary>
-    public void Happened(RaftEvent happening)
+    public void OnEvent(RaftEvent raftEvent)
     {
-        switch (happening)
+        switch (raftEvent)
         {
             case DiskStuck:
                 _isDiskStuck = true;
@@ -54,7 +54,7 @@ internal sealed class LeaderChanges
                 _term = role.Term;
                 break;
             case LeaderChanged leader:
-                Tell(leader);
+                Publish(leader);
                 _term = leader.Term;
                 break;
             default:
@@ -63,7 +63,7 @@ internal sealed class LeaderChanges
     }
 
     /// <summary>Publishes the final change, after the member has stopped.</summary>
-    public void Stopped() => Tell(new LeaderChange { Leader = null, Term = Last.Term, Reason = LeaderChangeReason.MemberStopped });
+    public void Stopped() => Publish(new LeaderChange { Leader = null, Term = Last.Term, Reason = LeaderChangeReason.MemberStopped });
 
     private LeaderChangeReason? CauseOf(RoleChanged role)
     {
@@ -75,7 +75,7 @@ internal sealed class LeaderChanges
         return role.Current == Role.PreCandidate && Last.Leader is not null ? LeaderChangeReason.LeaderSilent : null;
     }
 
-    private void Tell(LeaderChanged changed)
+    private void Publish(LeaderChanged changed)
     {
         LeaderChange last = Last;
         bool isLost = changed.Leader == NodeId.None;
@@ -86,17 +86,17 @@ internal sealed class LeaderChanges
         LeaderChangeReason reason = _cause ?? (last.Leader is null ? last.Reason : LeaderChangeReason.HandedOver);
         if (!isLost)
             _cause = null;
-        Tell(new LeaderChange { Leader = isLost ? null : changed.Leader, Term = changed.Term, Reason = reason });
+        Publish(new LeaderChange { Leader = isLost ? null : changed.Leader, Term = changed.Term, Reason = reason });
     }
 
-    private void Tell(LeaderChange change)
+    private void Publish(LeaderChange change)
     {
-        TaskCompletionSource told;
+        TaskCompletionSource signal;
         lock (_lock)
         {
-            (told, _next) = (_next, new TaskCompletionSource());
+            (signal, _next) = (_next, new TaskCompletionSource());
             _last = change;
         }
-        told.SetResult();
+        signal.SetResult();
     }
 }

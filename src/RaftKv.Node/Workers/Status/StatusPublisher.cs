@@ -42,7 +42,7 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
     }
 
     /// <summary>Completes when the published status satisfies a condition, immediately if it already does.</summary>
-    public async Task ShowsAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken)
+    public async Task WaitUntilAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -67,21 +67,21 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         }
         catch (TimeoutException)
         {
-            string missing = $"No leader was known before the deadline. {Explain(outages())}".TrimEnd();
-            throw new RaftKvException(missing, WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader };
+            string message = $"No leader was known before the deadline. {Explain(outages())}".TrimEnd();
+            throw new RaftKvException(message, WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader };
         }
     }
 
     /// <summary>Describes what is known about why there is no leader.</summary>
     /// <param name="outages">A description of the unreachable members.</param>
-    public string Explain(string outages) => $"{Status.Impasse} {outages}".Trim();
+    public string Explain(string outages) => $"{Status.StallReason} {outages}".Trim();
 
     /// <summary>Called when the node has stopped and released all resources.</summary>
     public void Ended(RaftKvException reason) => _stopped.TrySetResult(reason.Error == RaftKvError.Stopped ? null : reason);
 
     void INodeObserver.Happened(RaftEvent happening)
     {
-        Leaders.Happened(happening);
+        Leaders.OnEvent(happening);
         switch (happening)
         {
             case RoleChanged role:
@@ -126,11 +126,11 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
 
     void INodeObserver.MembershipDecided(string decision)
     {
-        metrics.Decided();
+        metrics.MembershipDecided();
         NodeLog.MembershipDecided(logger, self, group, decision);
     }
 
-    void INodeObserver.StaysForOthers(string members) => NodeLog.StaysForOthers(logger, self, group, members);
+    void INodeObserver.StayingForQuorum(string members) => NodeLog.StaysForOthers(logger, self, group, members);
 
     void INodeObserver.HealthChanged(ClusterHealth health)
     {
@@ -173,10 +173,10 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
     }
 
     /// <summary>Counts entries that a log repair has restored.</summary>
-    public void Mended(int entries) => metrics.Mended(entries);
+    public void OnEntriesRepaired(int entries) => metrics.Repaired(entries);
 
     /// <summary>Logs that the damaged log was discarded.</summary>
-    public void BegunAnew(string lost, IReadOnlyList<string> copies) =>
+    public void OnLogDiscarded(string lost, IReadOnlyList<string> copies) =>
         NodeLog.LogGivenUp(logger, self, group, lost, copies.Count > 0 ? string.Join(", ", copies) : "none");
 
     void INodeObserver.Stopped(RaftKvException reason)

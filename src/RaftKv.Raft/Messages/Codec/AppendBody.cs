@@ -14,7 +14,7 @@ internal static class AppendBody
         return bytes;
     }
 
-    public static void Write(AppendRequest request, ref WireWriter writer)
+    public static void Write(AppendRequest request, ref RaftWireWriter writer)
     {
         writer.Position(request.Previous);
         writer.Number(request.Commit.Value);
@@ -31,7 +31,7 @@ internal static class AppendBody
     /// <param name="reader">A reader positioned at the first entry's payload length.</param>
     /// <param name="count">How many entries are left.</param>
     /// <param name="bytesMax">The limit on the sum. The entry that would exceed it is not counted.</param>
-    public static int MeasurePayloads(WireReader reader, int count, int bytesMax)
+    public static int MeasurePayloads(RaftWireReader reader, int count, int bytesMax)
     {
         int bytes = 0;
         for (int i = 0; i < count && !reader.Failed; i++)
@@ -46,7 +46,7 @@ internal static class AppendBody
         return bytes;
     }
 
-    public static AppendRequest Read(MessageHeader header, ref WireReader reader)
+    public static AppendRequest Read(MessageHeader header, ref RaftWireReader reader)
     {
         LogPosition previous = reader.Position();
         LogIndex commit = new(reader.Number());

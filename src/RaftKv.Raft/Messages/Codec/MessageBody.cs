@@ -29,7 +29,7 @@ internal static class MessageBody
         _ => throw new UnreachableException(),
     };
 
-    public static void Write(Message message, ref WireWriter writer)
+    public static void Write(Message message, ref RaftWireWriter writer)
     {
         switch (message)
         {
@@ -96,7 +96,7 @@ internal static class MessageBody
     }
 
     /// <summary>Reads a body; null for a kind that is unknown.</summary>
-    public static Message? Read(MessageKind kind, MessageHeader header, ref WireReader reader) => kind switch
+    public static Message? Read(MessageKind kind, MessageHeader header, ref RaftWireReader reader) => kind switch
     {
         MessageKind.PreVoteRequest => new PreVoteRequest { Header = header, Last = reader.Position() },
         MessageKind.PreVoteResponse => new PreVoteResponse { Header = header, Granted = reader.Flag() },

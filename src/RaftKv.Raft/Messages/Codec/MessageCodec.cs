@@ -21,7 +21,7 @@ public static class MessageCodec
     public static int Measure(Message message)
     {
         ArgumentNullException.ThrowIfNull(message);
-        message.ThrowIfHandedBack();
+        message.ThrowIfReturned();
         return checked(HeaderBytes + MessageBody.Measure(message));
     }
 
@@ -32,7 +32,7 @@ public static class MessageCodec
         ArgumentNullException.ThrowIfNull(message);
         ArgumentNullException.ThrowIfNull(destination);
         int length = Measure(message);
-        WireWriter writer = new(destination.GetSpan(length));
+        RaftWireWriter writer = new(destination.GetSpan(length));
         writer.Byte(Version);
         writer.Byte((byte)message.Kind);
         writer.Number(message.Group.Value);
@@ -60,7 +60,7 @@ public static class MessageCodec
             return OperationStatus.InvalidData;
         if (source.Length < HeaderBytes)
             return OperationStatus.NeedMoreData;
-        WireReader reader = new(source[1..]);
+        RaftWireReader reader = new(source[1..]);
         MessageKind kind = (MessageKind)reader.Byte();
         MessageHeader header = new(
             new GroupId(reader.Number()),

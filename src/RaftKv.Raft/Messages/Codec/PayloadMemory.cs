@@ -15,7 +15,7 @@ internal struct PayloadMemory
     /// <summary>Copies the next length-prefixed payload into memory that the message owns.</summary>
     /// <param name="reader">A reader positioned at the payload's length.</param>
     /// <param name="entriesLeft">How many entries are to be read, this one included.</param>
-    public ReadOnlyMemory<byte> Copy(ref WireReader reader, int entriesLeft)
+    public ReadOnlyMemory<byte> Copy(ref RaftWireReader reader, int entriesLeft)
     {
         int length = reader.NextLength();
         if (length is 0 or > SmallBytesMax || (entriesLeft == 1 && _shared is null))

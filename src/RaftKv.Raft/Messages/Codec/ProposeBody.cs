@@ -17,7 +17,7 @@ internal static class ProposeBody
 
     public static int Measure(ProposeResponse response) => checked(FixedBytes + response.Results.Length * ResultBytes);
 
-    public static void Write(ProposeRequest request, ref WireWriter writer)
+    public static void Write(ProposeRequest request, ref RaftWireWriter writer)
     {
         writer.Number(request.Session);
         writer.Count(request.Proposals.Length);
@@ -28,7 +28,7 @@ internal static class ProposeBody
         }
     }
 
-    public static void Write(ProposeResponse response, ref WireWriter writer)
+    public static void Write(ProposeResponse response, ref RaftWireWriter writer)
     {
         writer.Number(response.Session);
         writer.Count(response.Results.Length);
@@ -41,7 +41,7 @@ internal static class ProposeBody
         }
     }
 
-    public static ProposeRequest ReadRequest(MessageHeader header, ref WireReader reader)
+    public static ProposeRequest ReadRequest(MessageHeader header, ref RaftWireReader reader)
     {
         long session = reader.Number();
         Proposal[] proposals = new Proposal[reader.Count(ProposalBytesMin)];
@@ -55,7 +55,7 @@ internal static class ProposeBody
         };
     }
 
-    public static ProposeResponse ReadResponse(MessageHeader header, ref WireReader reader)
+    public static ProposeResponse ReadResponse(MessageHeader header, ref RaftWireReader reader)
     {
         long session = reader.Number();
         ProposalResult[] results = new ProposalResult[reader.Count(ResultBytes)];

@@ -8,20 +8,20 @@ internal static class SnapshotBody
     public static int Measure(SnapshotOffer offer) =>
         checked(2 * sizeof(long) + sizeof(int) + ConfigurationCodec.Encode(offer.Configuration).Length);
 
-    public static void Write(SnapshotOffer offer, ref WireWriter writer)
+    public static void Write(SnapshotOffer offer, ref RaftWireWriter writer)
     {
         writer.Position(offer.AtLeast);
         writer.Bytes(ConfigurationCodec.Encode(offer.Configuration));
     }
 
-    public static void Write(SnapshotReport report, ref WireWriter writer)
+    public static void Write(SnapshotReport report, ref RaftWireWriter writer)
     {
         writer.Flag(report.Failed);
         writer.Number(report.ReceivedBytes);
     }
 
     /// <summary>Reads an offer. Returns null if its configuration is invalid.</summary>
-    public static SnapshotOffer? ReadOffer(MessageHeader header, ref WireReader reader)
+    public static SnapshotOffer? ReadOffer(MessageHeader header, ref RaftWireReader reader)
     {
         LogPosition atLeast = reader.Position();
         if (!ConfigurationCodec.TryDecode(reader.Bytes().Span, out Configuration configuration))
@@ -34,7 +34,7 @@ internal static class SnapshotBody
         };
     }
 
-    public static SnapshotReport ReadReport(MessageHeader header, ref WireReader reader) => new()
+    public static SnapshotReport ReadReport(MessageHeader header, ref RaftWireReader reader) => new()
     {
         Header = header,
         Failed = reader.Flag(),

@@ -7,28 +7,28 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="length">The number of bytes that will arrive, or 0 if it is unknown.</param>
 internal sealed class StoreImport(IStorageDirectory directory, long length = 0) : IDisposable
 {
-    private readonly byte[] _start = new byte[DumpHeader.Magic.Length];
+    private readonly byte[] _magic = new byte[DumpHeader.Magic.Length];
     private long _offset;
     private DumpLoader? _dump;
-    private StoreRestore? _copy;
+    private StoreRestore? _fileRestore;
 
     /// <exception cref="StorageCorruptException">The bytes are a damaged dump.</exception>
     public void Write(ReadOnlySpan<byte> bytes)
     {
-        if (_offset < _start.Length)
+        if (_offset < _magic.Length)
         {
-            int count = Math.Min(_start.Length - (int)_offset, bytes.Length);
-            bytes[..count].CopyTo(_start.AsSpan((int)_offset));
+            int count = Math.Min(_magic.Length - (int)_offset, bytes.Length);
+            bytes[..count].CopyTo(_magic.AsSpan((int)_offset));
             bytes = bytes[count..];
-            if ((_offset += count) < _start.Length)
+            if ((_offset += count) < _magic.Length)
                 return;
-            if (DumpHeader.Magic.SequenceEqual(_start))
+            if (DumpHeader.Magic.SequenceEqual(_magic))
                 _dump = new DumpLoader(directory, StoreRestore.TemporaryName, "the received store");
             else
-                Copy().Write(0, _start);
+                FileRestore().Write(0, _magic);
         }
         if (_dump is null)
-            Copy().Write(_offset, bytes);
+            FileRestore().Write(_offset, bytes);
         else
             _dump.Write(bytes);
         _offset += bytes.Length;
@@ -40,8 +40,8 @@ internal sealed class StoreImport(IStorageDirectory directory, long length = 0) 
     {
         if (_dump is null)
         {
-            Copy().Verify();
-            return Copy();
+            FileRestore().Verify();
+            return FileRestore();
         }
         _dump.RequireEnd();
         _dump.Complete();
@@ -51,8 +51,8 @@ internal sealed class StoreImport(IStorageDirectory directory, long length = 0) 
     public void Dispose()
     {
         _dump?.Dispose();
-        _copy?.Dispose();
+        _fileRestore?.Dispose();
     }
 
-    private StoreRestore Copy() => _copy ??= StoreRestore.Begin(directory, length);
+    private StoreRestore FileRestore() => _fileRestore ??= StoreRestore.Begin(directory, length);
 }

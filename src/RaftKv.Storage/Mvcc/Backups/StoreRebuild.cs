@@ -15,7 +15,7 @@ internal static class StoreRebuild
     {
         VersionReader versions = view.Versions;
         DumpScan scan = new(versions);
-        using StoreBuilder builder = new(directory, temporaryName, new DumpHeader(versions.Reader.File.PageSizeBytes, versions.Marks));
+        using StoreFileBuilder builder = new(directory, temporaryName, new DumpHeader(versions.Reader.File.PageSizeBytes, versions.Marks));
         for (DumpScan.Position? next = DumpScan.Start; next is not null; progress?.Invoke())
             builder.Add(scan.Read(next, out next));
         builder.Complete();

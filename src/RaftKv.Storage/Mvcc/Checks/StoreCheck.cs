@@ -24,7 +24,7 @@ internal sealed class StoreCheck(TreeStore store, Action<StoreProgress>? progres
             };
             checker.Check(state.Trees);
             foreach (uint page in listPages)
-                checker.Reach(page, "the free list");
+                checker.MarkReached(page, "the free list");
             uint reached = checker.Reached.Count;
             for (uint page = store.File.FirstPage; page < free.PageCount && checker.Defects.Count < TreeChecker.DefectsMax; page++)
             {

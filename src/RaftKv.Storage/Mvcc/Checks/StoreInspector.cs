@@ -22,7 +22,7 @@ public static class StoreInspector
         long[] marks = meta.Marks;
         return new StoreInspection(meta.PageSizeBytes, meta.Sequence, marks[MvccMetaField.Revision] + 1, marks[MvccMetaField.CompactedRevision],
             new StorePosition(marks[MvccMetaField.AppliedTerm], marks[MvccMetaField.AppliedIndex]), meta.Trees[MvccTree.Keys].Count,
-            meta.Trees[MvccTree.History].Count + marks[MvccMetaField.Carried],
+            meta.Trees[MvccTree.History].Count + marks[MvccMetaField.CarriedVersions],
             store.File.OffsetOf(meta.PageCount), store.File.OffsetOf(store.FreeList.FreeCount));
     }
 

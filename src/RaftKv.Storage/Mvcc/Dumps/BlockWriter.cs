@@ -10,7 +10,7 @@ internal sealed class BlockWriter
     public const int HeaderBytes = 16;
 
     /// <summary>The amount of data to collect for one block. LZ4 looks back 64 KiB, so much larger blocks compress no better.</summary>
-    public const int PlainBytesWanted = 256 << 10;
+    public const int TargetPlainBytes = 256 << 10;
 
     /// <summary>A larger block is stored uncompressed, so that a small forged block cannot make a reader allocate more than this.</summary>
     public const int CompressedBytesMax = 16 << 20;
@@ -51,7 +51,7 @@ internal sealed class BlockWriter
     // Tries a few parts of a large block first. Keys between random values keep LZ4 from skipping ahead, so a futile attempt is slow.
     private static bool MayShrink(ReadOnlySpan<byte> plain, Span<byte> scratch)
     {
-        bool mayShrink = plain.Length < PlainBytesWanted;
+        bool mayShrink = plain.Length < TargetPlainBytes;
         for (int i = 0; i < Probes && !mayShrink; i++)
             mayShrink = Compress(plain.Slice(i * (plain.Length - ProbeBytes) / (Probes - 1), ProbeBytes), scratch) > 0;
         return mayShrink;

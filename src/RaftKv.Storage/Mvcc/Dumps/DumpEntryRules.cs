@@ -27,9 +27,9 @@ internal static class DumpEntryRules
     /// <summary>The room for an entry's head and value in its cell. A key's version must also fit the history tree, where it may move.</summary>
     public static int CellBytesMax(in DumpEntry entry, int pageSizeBytes)
     {
-        int room = TreeLimits.InlineValueBytesMax(pageSizeBytes, entry.Key.Length);
-        int roomInHistory = TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKey.Length(entry.Key.Length));
-        return entry.Tree == MvccTree.Keys ? Math.Min(room, roomInHistory) : room;
+        int capacity = TreeLimits.InlineValueBytesMax(pageSizeBytes, entry.Key.Length);
+        int historyCapacity = TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKey.Length(entry.Key.Length));
+        return entry.Tree == MvccTree.Keys ? Math.Min(capacity, historyCapacity) : capacity;
     }
 
     private static bool IsChange(in DumpEntry entry, out bool carriesVersion)

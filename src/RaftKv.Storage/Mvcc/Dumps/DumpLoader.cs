@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class DumpLoader(IStorageDirectory directory, string name, string source) : IDisposable
 {
     private BlockReader _blocks = new(DumpHeader.Magic.Length);
-    private StoreBuilder? _builder;
+    private StoreFileBuilder? _builder;
 
     /// <summary>The tree of the last entry that was loaded, or null before the header.</summary>
     public int? Tree => _builder?.Tree;
@@ -24,7 +24,7 @@ internal sealed class DumpLoader(IStorageDirectory directory, string name, strin
             for (; _blocks.TryRead(ref bytes, out ReadOnlyMemory<byte> block); offset = _blocks.Offset)
             {
                 if (_builder is null)
-                    _builder = new StoreBuilder(directory, name, DumpHeader.Decode(block.Span));
+                    _builder = new StoreFileBuilder(directory, name, DumpHeader.Decode(block.Span));
                 else
                     _builder.Add(block.Span);
             }

@@ -51,7 +51,7 @@ internal sealed class DumpScan(VersionReader versions)
     {
         versions.Reader.Pin();
         TreeCursor cursor = new(versions.Reader, versions.Trees[tree].Root);
-        BufferedKeyCursor waiting = new(versions);
+        BufferedKeyCursor buffered = new(versions);
         Span<byte> compacted = stackalloc byte[HistoryKey.SuffixBytes];
         HistoryKey.WriteSuffix(compacted, versions.CompactedRevision, 0);
         bool skipsStart = _skipsCompacted && tree == MvccTree.Revisions && from.IsEmpty;
@@ -66,10 +66,10 @@ internal sealed class DumpScan(VersionReader versions)
                 throw versions.Reader.File.Corrupt(cursor.Entry(out _).Number, $"the keys of tree {tree} are out of order");
             previous = key;
             (_key, _previousKey) = (_previousKey, _key);
-            if (_entries.WrittenCount >= BlockWriter.PlainBytesWanted)
+            if (_entries.WrittenCount >= BlockWriter.TargetPlainBytes)
                 return new Position(tree, key.ToArray());
-            if (tree == MvccTree.Keys && waiting.Has(key))
-                AddVersion(tree, key, waiting.Version, isRun: false);
+            if (tree == MvccTree.Keys && buffered.AdvanceTo(key))
+                AddVersion(tree, key, buffered.Version, isRun: false);
             else if (tree == MvccTree.Keys || (tree == MvccTree.History && !IsCompacted(key)))
                 AddVersion(tree, key, cursor.Value, cursor.IsRun);
             else if (tree == MvccTree.Revisions)
@@ -83,28 +83,29 @@ internal sealed class DumpScan(VersionReader versions)
     // Before the compacted revision, a history entry is needed only if it is the version that its key had at that revision.
     private bool IsCompacted(ReadOnlySpan<byte> historyKey)
     {
-        (long Revision, int Order) place = HistoryKey.ReadSuffix(historyKey[^HistoryKey.SuffixBytes..]);
-        if (!_skipsCompacted || place.Revision >= versions.CompactedRevision)
+        (long Revision, int Order) position = HistoryKey.ReadSuffix(historyKey[^HistoryKey.SuffixBytes..]);
+        if (!_skipsCompacted || position.Revision >= versions.CompactedRevision)
             return false;
         Span<byte> key = Scratch.Reserve(ref _userKey, historyKey.Length);
         key = key[..HistoryKey.ReadKey(historyKey, key)];
-        return !_finder.TryFind(key, (versions.CompactedRevision, int.MaxValue), out VersionRecord kept) || kept.IsDeletion || kept.Place != place;
+        return !_finder.TryFind(key, (versions.CompactedRevision, int.MaxValue), out VersionRecord retained) || retained.IsDeletion
+            || retained.Position != position;
     }
 
     // A milestone has an empty cell.
     private void AddVersion(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> cell, bool isRun) =>
         Add(tree, key, cell, cell.IsEmpty ? 0 : cell.Length - VersionRecord.ValueOf(cell).Length, isRun);
 
-    private void AddChange(ReadOnlySpan<byte> place, ReadOnlySpan<byte> cell, bool isRun)
+    private void AddChange(ReadOnlySpan<byte> position, ReadOnlySpan<byte> cell, bool isRun)
     {
         RevisionEntry change = RevisionEntry.Parse(cell, isRun);
         long compacted = versions.CompactedRevision;
         if (!change.IsCarrying)
-            Add(MvccTree.Revisions, place, cell, 1, isRun);
-        else if (!change.HasReplaced || (HistoryKey.ReadSuffix(place).Revision == compacted && change.Replaced.ModRevision < compacted))
-            DumpEntry.Write(_entries, MvccTree.Revisions, place, cell[..^change.ReplacedBytes.Length], 0);
+            Add(MvccTree.Revisions, position, cell, 1, isRun);
+        else if (!change.HasReplaced || (HistoryKey.ReadSuffix(position).Revision == compacted && change.Replaced.ModRevision < compacted))
+            DumpEntry.Write(_entries, MvccTree.Revisions, position, cell[..^change.ReplacedBytes.Length], 0);
         else
-            Add(MvccTree.Revisions, place, cell, cell.Length - VersionRecord.ValueOf(change.ReplacedBytes).Length, isRun);
+            Add(MvccTree.Revisions, position, cell, cell.Length - VersionRecord.ValueOf(change.ReplacedBytes).Length, isRun);
     }
 
     private void Add(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> cell, int headLength, bool isRun)

@@ -16,11 +16,11 @@ internal sealed class DumpWriter : IDisposable
     private const int RestartsMax = 256;
     private const int RestartDistanceBytes = 256 << 10;
 
-    private readonly PageCache _cache;
+    private readonly TreePageCache _cache;
     private readonly PageReader _reader;
     private readonly DumpScan _scan;
     private readonly BlockWriter _blocks = new();
-    private readonly byte[] _start;
+    private readonly byte[] _preamble;
     private readonly List<(long Offset, DumpScan.Position Position)> _restarts = [];
     private ReadOnlyMemory<byte> _block;
     private long _blockOffset;
@@ -31,11 +31,11 @@ internal sealed class DumpWriter : IDisposable
     public DumpWriter(TreeStore store, MetaPage checkpoint)
     {
         ReaderRegistry readers = new();
-        _cache = new PageCache(store.File, readers, CacheBytes);
+        _cache = new TreePageCache(store.File, readers, CacheBytes);
         _reader = new PageReader(_cache, readers, readers.Acquire());
         _scan = new DumpScan(new VersionReader(store, _reader, checkpoint.Trees, checkpoint.Marks));
         byte[] header = new DumpHeader(checkpoint.PageSizeBytes, checkpoint.Marks).Encode();
-        _block = _start = [.. DumpHeader.Magic, .. _blocks.Write(header, DumpHeader.Magic.Length).Span];
+        _block = _preamble = [.. DumpHeader.Magic, .. _blocks.Write(header, DumpHeader.Magic.Length).Span];
     }
 
     /// <summary>Reads a part of the dump. Reading is fast if it continues the last read, or begins shortly before its end.</summary>
@@ -44,7 +44,7 @@ internal sealed class DumpWriter : IDisposable
     public int Read(long offset, Span<byte> destination)
     {
         if (offset < _blockOffset)
-            GoBack(offset);
+            Rewind(offset);
         int filled = 0;
         while (filled < destination.Length)
         {
@@ -85,10 +85,10 @@ internal sealed class DumpWriter : IDisposable
         _restarts.Add((_blockOffset, position));
     }
 
-    private void GoBack(long offset)
+    private void Rewind(long offset)
     {
         _restarts.RemoveAll(restart => restart.Offset > offset);
         (_blockOffset, _next) = _restarts is [.., var last] ? last : (0, DumpScan.Start);
-        _block = _blockOffset == 0 ? _start : default(ReadOnlyMemory<byte>);
+        _block = _blockOffset == 0 ? _preamble : default(ReadOnlyMemory<byte>);
     }
 }

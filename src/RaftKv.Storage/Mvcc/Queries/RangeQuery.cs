@@ -64,7 +64,7 @@ public sealed class RangeQuery
 
     internal bool IsSorted => Order != RangeOrder.None || Target != RangeTarget.Key;
 
-    internal bool Keeps(long modRevision, long createRevision)
+    internal bool PassesFilter(long modRevision, long createRevision)
         => (ModRevisionMin == 0 || modRevision >= ModRevisionMin) && (ModRevisionMax == 0 || modRevision <= ModRevisionMax)
         && (CreateRevisionMin == 0 || createRevision >= CreateRevisionMin)
         && (CreateRevisionMax == 0 || createRevision <= CreateRevisionMax);

@@ -4,46 +4,46 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Iterates in key order over the keys that have a waiting version, by merging the two trees that list them.</summary>
 /// <param name="versions">The view to read.</param>
-/// <param name="lateOnly">Whether to read only <see cref="MvccTree.WaitingKeys"/>.</param>
-internal sealed class BufferedKeyCursor(VersionReader versions, bool lateOnly = false)
+/// <param name="recentOnly">Whether to read only <see cref="MvccTree.BufferedKeys"/>.</param>
+internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly = false)
 {
-    private readonly Side _late = new(versions, MvccTree.WaitingKeys);
-    private readonly Side _early = new(versions, MvccTree.EarlyWaitingKeys);
-    private Side? _side;    // the cursor that has the current key; null after the last key
+    private readonly SourceCursor _recent = new(versions, MvccTree.BufferedKeys);
+    private readonly SourceCursor _older = new(versions, MvccTree.OlderBufferedKeys);
+    private SourceCursor? _current;    // the cursor that has the current key; null after the last key
     private bool _hasBegun;
 
-    public bool IsValid => _side is not null;
+    public bool IsValid => _current is not null;
 
     /// <summary>The current key, copied into the cursor.</summary>
-    public ReadOnlySpan<byte> Key => _side!.Key;
+    public ReadOnlySpan<byte> Key => _current!.Key;
 
     /// <summary>The generation that contains the key's newest version, copied into the cursor.</summary>
-    public ReadOnlySpan<byte> Generation => _side!.Generation;
+    public ReadOnlySpan<byte> Generation => _current!.Generation;
 
     /// <summary>The current key's newest version. It is valid until the reader's access ends.</summary>
     public ReadOnlySpan<byte> Version => BufferedVersion.Get(versions.Reader, versions.Trees, Key, Generation);
 
     public void SeekAtLeast(ReadOnlySpan<byte> key)
     {
-        _late.SeekAtLeast(key);
-        if (!lateOnly)
-            _early.SeekAtLeast(key);
-        Choose();
+        _recent.SeekAtLeast(key);
+        if (!recentOnly)
+            _older.SeekAtLeast(key);
+        SelectSmallest();
     }
 
     public void MoveNext()
     {
-        _side!.MoveNext();
-        Choose();
+        _current!.MoveNext();
+        SelectSmallest();
     }
 
     /// <summary>Advances to a key, and returns whether the key has a waiting version. Successive calls must pass ascending keys.</summary>
-    public bool Has(ReadOnlySpan<byte> key)
+    public bool AdvanceTo(ReadOnlySpan<byte> key)
     {
         if (!_hasBegun)
             SeekAtLeast(key);
         _hasBegun = true;
-        while (_side is not null)
+        while (_current is not null)
         {
             int order = Key.SequenceCompareTo(key);
             if (order >= 0)
@@ -53,17 +53,17 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool lateOnly = 
         return false;
     }
 
-    // Selects the cursor with the smaller key. If both have the same key, the entry in WaitingKeys is newer and wins.
-    private void Choose()
+    // Selects the cursor with the smaller key. If both have the same key, the entry in BufferedKeys is newer and wins.
+    private void SelectSmallest()
     {
-        int order = !_early.IsValid ? -1 : !_late.IsValid ? 1 : _late.Key.SequenceCompareTo(_early.Key);
+        int order = !_older.IsValid ? -1 : !_recent.IsValid ? 1 : _recent.Key.SequenceCompareTo(_older.Key);
         if (order == 0)
-            _early.MoveNext();
-        _side = order <= 0 ? _late : _early;
-        _side = _side.IsValid ? _side : null;
+            _older.MoveNext();
+        _current = order <= 0 ? _recent : _older;
+        _current = _current.IsValid ? _current : null;
     }
 
-    private sealed class Side(VersionReader versions, int tree)
+    private sealed class SourceCursor(VersionReader versions, int tree)
     {
         private readonly TreeCursor _cursor = new(versions.Reader, versions.Trees[tree].Root);
         private readonly byte[] _generation = new byte[BufferedVersion.GenerationBytes];
@@ -76,11 +76,11 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool lateOnly = 
 
         public ReadOnlySpan<byte> Generation => _generation;
 
-        public void SeekAtLeast(ReadOnlySpan<byte> key) => Take(_cursor.SeekAtLeast(key));
+        public void SeekAtLeast(ReadOnlySpan<byte> key) => LoadCurrent(_cursor.SeekAtLeast(key));
 
-        public void MoveNext() => Take(_cursor.MoveNext());
+        public void MoveNext() => LoadCurrent(_cursor.MoveNext());
 
-        private void Take(bool found)
+        private void LoadCurrent(bool found)
         {
             IsValid = found;
             if (!found)

@@ -15,19 +15,19 @@ internal sealed class ChangeReader(VersionReader versions)
             return new ChangeBatch(RevisionStatus.Compacted, [], query.FromRevision, compacted);
         var scan = new ChangeScan(versions, query.Key.IsEmpty ? null : new KeyInterval(query.Key, query.RangeEnd));
         long bytes = 0;
-        int seen = 0;
+        int scannedCount = 0;
         (int Count, long Bytes) beforeRevision = default;
         long last = query.FromRevision - 1;
         for (bool found = scan.SeekAtLeast(query.FromRevision, 0); found; found = scan.MoveNext())
         {
-            bool isFull = seen > 0 && (bytes >= query.BytesMax || seen >= query.ChangesMax);
+            bool isFull = scannedCount > 0 && (bytes >= query.BytesMax || scannedCount >= query.ChangesMax);
             if (isFull && scan.Revision != last)
                 return new ChangeBatch(RevisionStatus.Ok, _changes, last + 1, compacted);
             if (scan.Revision != last)
                 beforeRevision = (_changes.Count, bytes);
             last = scan.Revision;
-            seen++;
-            if (!scan.IsWanted)
+            scannedCount++;
+            if (!scan.IsInRange)
                 continue;
             KeyValue current = versions.Materialize(scan.Key, scan.Version, keysOnly: false);
             KeyValue? previous = query.WithPrevious ? Previous(scan) : null;

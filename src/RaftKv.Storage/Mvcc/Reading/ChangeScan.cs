@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Mvcc;
 /// A version is stored with the later change that replaced it. The scan therefore reads ahead, and gives each replaced version to the change that
 /// created it. Only each key's last change in that window needs a lookup.
 /// </remarks>
-internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = null)
+internal sealed class ChangeScan(VersionReader versions, KeyInterval? keyRange = null)
 {
     // The initial read-ahead is small, because most scans end after a few changes.
     private const int ChangesAheadMin = 8;
@@ -23,12 +23,13 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
     private int _length;
     private int _count;
     private int _index;
-    private bool _more;
+    private bool _hasMore;
 
     // The location of bytes that were copied from a page into the buffer. A length of 0 means none.
-    private readonly record struct Copied(int Start, int Length, bool IsRun);
+    private readonly record struct BufferSlice(int Start, int Length, bool IsRun);
 
-    private record struct Change(long Revision, int Order, ChangeKind Kind, Copied Key, Copied Version, Copied Replaced, bool IsNewest, int Before);
+    private record struct Change(
+        long Revision, int Order, ChangeKind Kind, BufferSlice Key, BufferSlice Version, BufferSlice Replaced, bool IsNewest, int PreviousInBucket);
 
     public long Revision => _changes[_index].Revision;
 
@@ -39,7 +40,7 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
     public ReadOnlySpan<byte> Key => Bytes(_changes[_index].Key);
 
     /// <summary>Whether the key is in the wanted range. For other keys, only the change's revision, order, kind and key are available.</summary>
-    public bool IsWanted => Wants(Key);
+    public bool IsInRange => RangeContains(Key);
 
     /// <summary>Whether the change created its key's newest version in this view.</summary>
     public bool IsNewest => _changes[_index].IsNewest;
@@ -52,9 +53,9 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
     /// <summary>Moves to the first change at or after a revision and order.</summary>
     public bool SeekAtLeast(long revision, int order)
     {
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        HistoryKey.WriteSuffix(place, revision, order);
-        _more = _revisions.SeekAtLeast(place);
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        HistoryKey.WriteSuffix(position, revision, order);
+        _hasMore = _revisions.SeekAtLeast(position);
         return ReadAhead();
     }
 
@@ -71,11 +72,11 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
         return _finder.TryFind(Key, (change.Revision - 1, int.MaxValue), out previous) && !previous.IsDeletion;
     }
 
-    private bool Wants(ReadOnlySpan<byte> key) => wanted is null || wanted.Value.Contains(key);
+    private bool RangeContains(ReadOnlySpan<byte> key) => keyRange is null || keyRange.Value.Contains(key);
 
-    private ReadOnlySpan<byte> Bytes(Copied copied) => _bytes.AsSpan(copied.Start, copied.Length);
+    private ReadOnlySpan<byte> Bytes(BufferSlice slice) => _bytes.AsSpan(slice.Start, slice.Length);
 
-    private VersionRecord Record(Copied copied) => VersionRecord.Parse(Bytes(copied), copied.IsRun);
+    private VersionRecord Record(BufferSlice slice) => VersionRecord.Parse(Bytes(slice), slice.IsRun);
 
     private bool ReadAhead()
     {
@@ -86,72 +87,72 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
             _lastOfBucket = new int[_changes.Length];
         }
         _lastOfBucket.AsSpan().Fill(None);
-        for (; _more && _count < _changes.Length; _more = _revisions.MoveNext())
+        for (; _hasMore && _count < _changes.Length; _hasMore = _revisions.MoveNext())
         {
             versions.Reader.Pin();
             Add();
         }
         for (int i = 0; i < _count; i++)
-            LookUp(ref _changes[i]);
+            ResolveVersion(ref _changes[i]);
         return _count > 0;
     }
 
     private void Add()
     {
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        _revisions.CopyKey(place);
-        (long revision, int order) = HistoryKey.ReadSuffix(place);
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        _revisions.CopyKey(position);
+        (long revision, int order) = HistoryKey.ReadSuffix(position);
         RevisionEntry entry = RevisionEntry.Of(_revisions);
         ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader, versions.Trees, ref _key);
-        Copied replaced = default;
-        int before = None;
-        if (Wants(key))
+        BufferSlice replaced = default;
+        int previousIndex = None;
+        if (RangeContains(key))
         {
             replaced = entry.HasReplaced ? Copy(entry.ReplacedBytes, entry.IsReplacedRun) : default;
-            before = Chain(key);
-            HandBack(key, before, replaced);
+            previousIndex = LinkIntoBucket(key);
+            AssignToCreator(key, previousIndex, replaced);
         }
-        _changes[_count++] = new Change(revision, order, entry.Kind, Copy(key, false), default, replaced, false, before);
+        _changes[_count++] = new Change(revision, order, entry.Kind, Copy(key, false), default, replaced, false, previousIndex);
     }
 
     // Links the new change at the head of its hash bucket, and returns the previous head.
-    private int Chain(ReadOnlySpan<byte> key)
+    private int LinkIntoBucket(ReadOnlySpan<byte> key)
     {
         ref int last = ref _lastOfBucket[Crc32C.Compute(0, key) % (uint)_lastOfBucket.Length];
-        int before = last;
+        int previousIndex = last;
         last = _count;
-        return before;
+        return previousIndex;
     }
 
-    private void HandBack(ReadOnlySpan<byte> key, int before, Copied replaced)
+    private void AssignToCreator(ReadOnlySpan<byte> key, int previousIndex, BufferSlice replaced)
     {
         if (replaced.Length == 0)
             return;
-        while (before != None && !Bytes(_changes[before].Key).SequenceEqual(key))
-            before = _changes[before].Before;
-        if (before != None && Record(replaced).Place == (_changes[before].Revision, _changes[before].Order))
-            _changes[before].Version = replaced;
+        while (previousIndex != None && !Bytes(_changes[previousIndex].Key).SequenceEqual(key))
+            previousIndex = _changes[previousIndex].PreviousInBucket;
+        if (previousIndex != None && Record(replaced).Position == (_changes[previousIndex].Revision, _changes[previousIndex].Order))
+            _changes[previousIndex].Version = replaced;
     }
 
-    private void LookUp(ref Change change)
+    private void ResolveVersion(ref Change change)
     {
-        if (change.Kind == ChangeKind.Delete || change.Version.Length > 0 || !Wants(Bytes(change.Key)))
+        if (change.Kind == ChangeKind.Delete || change.Version.Length > 0 || !RangeContains(Bytes(change.Key)))
             return;
         versions.Reader.Pin();
-        (long, int) place = (change.Revision, change.Order);
-        change.IsNewest = versions.TryGetNewest(Bytes(change.Key), out VersionRecord found) && found.Place == place;
+        (long, int) position = (change.Revision, change.Order);
+        change.IsNewest = versions.TryGetNewest(Bytes(change.Key), out VersionRecord found) && found.Position == position;
         if (!change.IsNewest)
-            Invariant.Check(_finder.TryFind(Bytes(change.Key), place, out found) && found.Place == place);
+            Invariant.Check(_finder.TryFind(Bytes(change.Key), position, out found) && found.Position == position);
         Scratch.Reserve(ref _key, VersionRecord.HeaderBytesMax + found.Value.Length);
         change.Version = Copy(_key.AsSpan(0, found.Write(_key)), found.IsRun);
     }
 
-    private Copied Copy(ReadOnlySpan<byte> bytes, bool isRun)
+    private BufferSlice Copy(ReadOnlySpan<byte> bytes, bool isRun)
     {
         if (_length + bytes.Length > _bytes.Length)
             Array.Resize(ref _bytes, Math.Max(_length + bytes.Length, 2 * _bytes.Length));
         bytes.CopyTo(_bytes.AsSpan(_length));
         _length += bytes.Length;
-        return new Copied(_length - bytes.Length, bytes.Length, isRun);
+        return new BufferSlice(_length - bytes.Length, bytes.Length, isRun);
     }
 }

@@ -13,7 +13,7 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
     private const int CellBytes = 8;
 
     private readonly TreeCursor _changes = new(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
-    private (long Revision, int Order) _place;
+    private (long Revision, int Order) _position;
     private bool _hasBegun;
     private byte[] _key = [];
 
@@ -22,7 +22,7 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
         while (MoveNext())
         {
             RevisionEntry change = RevisionEntry.Of(_changes);
-            if (!visit(_place.Revision, change.Kind, change.CopyKey(versions.Reader, versions.Trees, ref _key)))
+            if (!visit(_position.Revision, change.Kind, change.CopyKey(versions.Reader, versions.Trees, ref _key)))
                 return;
         }
     }
@@ -32,19 +32,19 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
     {
         var finder = new VersionFinder(versions);
         long bytes = 0;
-        for (long last = fromRevision; MoveNext(); last = _place.Revision)
+        for (long last = fromRevision; MoveNext(); last = _position.Revision)
         {
-            nextRevision = _place.Revision;
+            nextRevision = _position.Revision;
             if (bytes >= bytesMax && nextRevision != last)
                 return bytes;
-            bytes += Bytes(finder);
+            bytes += EstimateBytes(finder);
         }
         nextRevision = Math.Max(fromRevision, versions.Revision + 1);
         return bytes;
     }
 
     // Estimates the stored size of the current change, the version that it replaced, and its tombstone if it is a deletion.
-    private long Bytes(VersionFinder finder)
+    private long EstimateBytes(VersionFinder finder)
     {
         RevisionEntry change = RevisionEntry.Of(_changes);
         ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref _key);
@@ -52,7 +52,7 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
         long bytes = (change.Kind == ChangeKind.Delete ? 2 * cell : cell) + change.ReplacedBytes.Length;
         if (change.IsCarrying)
             return bytes + (change.HasReplaced ? RunBytes(change.Replaced) : 0);
-        (long, int) before = _place.Order > 0 ? (_place.Revision, _place.Order - 1) : (_place.Revision - 1, int.MaxValue);
+        (long, int) before = _position.Order > 0 ? (_position.Revision, _position.Order - 1) : (_position.Revision - 1, int.MaxValue);
         return bytes + (finder.TryFind(key, before, out VersionRecord old) && !old.IsDeletion ? cell + old.Value.Length + RunBytes(old) : 0);
     }
 
@@ -65,15 +65,15 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
 
     private bool MoveNext()
     {
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        HistoryKey.WriteSuffix(place, fromRevision, 0);
+        Span<byte> positionKey = stackalloc byte[HistoryKey.SuffixBytes];
+        HistoryKey.WriteSuffix(positionKey, fromRevision, 0);
         versions.Reader.Pin();
-        bool found = _hasBegun ? _changes.MoveNext() : _changes.SeekAtLeast(place);
+        bool found = _hasBegun ? _changes.MoveNext() : _changes.SeekAtLeast(positionKey);
         _hasBegun = true;
         if (!found)
             return false;
-        _changes.CopyKey(place);
-        _place = HistoryKey.ReadSuffix(place);
+        _changes.CopyKey(positionKey);
+        _position = HistoryKey.ReadSuffix(positionKey);
         return true;
     }
 }

@@ -8,8 +8,8 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class CompactedVersionScan(VersionReader versions, long keptAt, long sortBytesMax)
 {
     private readonly VersionFinder _finder = new(versions);
-    private readonly VersionSorter _sorter = new(sortBytesMax);
-    private VersionSorter.Entry _current;
+    private readonly BoundedVersionSorter _sorter = new(sortBytesMax);
+    private BoundedVersionSorter.Entry _current;
     private int _nextIndex;
     private bool _hasMoreParts = versions.CompactedRevision > 0;
     private byte[] _scratch = [];
@@ -32,7 +32,7 @@ internal sealed class CompactedVersionScan(VersionReader versions, long keptAt, 
         if (_current.VersionLength > 0)
             return VersionRecord.Parse(_sorter.VersionOf(_current), _current.IsRun);
         versions.Reader.Pin();
-        Invariant.Check(_finder.TryFind(Key, _current.Place, out VersionRecord found) && found.Place == _current.Place);
+        Invariant.Check(_finder.TryFind(Key, _current.Position, out VersionRecord found) && found.Position == _current.Position);
         return found;
     }
 
@@ -59,7 +59,7 @@ internal sealed class CompactedVersionScan(VersionReader versions, long keptAt, 
         for (VersionScan scan = versions.Scan(new KeyInterval(default, new byte[1]), keptAt); scan.MoveNext();)
         {
             VersionRecord record = scan.Record;
-            if (record.Place.CompareTo(_current.Place) > 0 && record.ModRevision <= compacted)
+            if (record.Position.CompareTo(_current.Position) > 0 && record.ModRevision <= compacted)
                 _sorter.Add(scan.Key, record);
         }
         _sorter.Sort();

@@ -10,9 +10,9 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 internal static class KeyCount
 {
-    public static long At(VersionReader versions, KeyInterval interval, long revision)
+    public static long AtRevision(VersionReader versions, KeyInterval interval, long revision)
     {
-        long newest = Newest(versions, interval);
+        long newest = CountNewest(versions, interval);
         if (revision >= versions.Revision)
             return newest;
         Span<byte> next = stackalloc byte[HistoryKey.SuffixBytes];
@@ -20,10 +20,10 @@ internal static class KeyCount
         TreeRoot changes = versions.Trees[MvccTree.Revisions];
         return changes.Count - TreeReader.Rank(versions.Reader, changes.Root, next) <= newest
             ? newest - Growth(versions, interval, next)
-            : versions.Scan(interval, revision).CountRest();
+            : versions.Scan(interval, revision).CountRemaining();
     }
 
-    private static long Newest(VersionReader versions, KeyInterval interval)
+    private static long CountNewest(VersionReader versions, KeyInterval interval)
     {
         if (interval.IsSingle)
             return versions.TryGetNewest(interval.Start.Span, out _) ? 1 : 0;
@@ -48,18 +48,18 @@ internal static class KeyCount
                 continue;
             if (change.Kind == ChangeKind.Delete)
                 growth--;
-            else if (change.IsCarrying ? !change.HasReplaced : !WasThere(finder, changes, key))
+            else if (change.IsCarrying ? !change.HasReplaced : !ExistedBefore(finder, changes, key))
                 growth++;
         }
         return growth;
     }
 
     // Whether the key existed just before the cursor's change.
-    private static bool WasThere(VersionFinder finder, TreeCursor changes, ReadOnlySpan<byte> key)
+    private static bool ExistedBefore(VersionFinder finder, TreeCursor changes, ReadOnlySpan<byte> key)
     {
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        changes.CopyKey(place);
-        (long revision, int order) = HistoryKey.ReadSuffix(place);
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        changes.CopyKey(position);
+        (long revision, int order) = HistoryKey.ReadSuffix(position);
         return finder.TryFind(key, order > 0 ? (revision, order - 1) : (revision - 1, int.MaxValue), out VersionRecord before) && !before.IsDeletion;
     }
 }

@@ -15,7 +15,8 @@ internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
     // A checksum entry has 24 bytes, and the growing list leaves the same amount as garbage.
     private const int BytesPerRecord = 48;
 
-    private readonly RecordSums _sums = new(1L << BitOperations.Log2((ulong)Math.Clamp(memoryBytesMax / BytesPerRecord, RecordsMin, RecordsMax)));
+    private readonly RecordChecksums _sums = new(
+        1L << BitOperations.Log2((ulong)Math.Clamp(memoryBytesMax / BytesPerRecord, RecordsMin, RecordsMax)));
     private readonly byte[] _etcdKey = new byte[EtcdKeyBytesMax];
     private byte[] _etcdValue = new byte[4096];
 
@@ -31,10 +32,10 @@ internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
             return status;
         // Of the compacted versions, hash those that were still current at the requested revision. If no key existed then, etcd hashes what its
         // compaction left. Do the same, whether or not the sweep has run here.
-        bool keepsAny = versions.Scan(new KeyInterval(default, new byte[1]), last).MoveNext();
+        bool hasAnyKey = versions.Scan(new KeyInterval(default, new byte[1]), last).MoveNext();
         hash = Crc32C.Compute("key"u8);
         do
-            new UnsortedVersions(versions).Walk(keepsAny ? last : versions.CompactedRevision, last, Add);
+            new UnsortedVersions(versions).Walk(hasAnyKey ? last : versions.CompactedRevision, last, Add);
         while (_sums.Append(ref hash));
         return RevisionStatus.Ok;
     }
@@ -42,7 +43,7 @@ internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
     private void Add(ReadOnlySpan<byte> key, in VersionRecord version)
     {
         // Skip records outside this pass, so that each value is read about once instead of in every pass.
-        if (!_sums.Takes(version.Place))
+        if (!_sums.IsInPass(version.Position))
             return;
         BinaryPrimitives.WriteInt64BigEndian(_etcdKey, version.ModRevision);
         _etcdKey[8] = (byte)'_';
@@ -54,7 +55,7 @@ internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
             PutBytes(ref length, 1, key);
         else
             PutVersion(ref length, key, version);
-        _sums.Add(version.Place, etcdKey.Length + length, Crc32C.Compute(Crc32C.Compute(etcdKey), _etcdValue.AsSpan(0, length)));
+        _sums.Add(version.Position, etcdKey.Length + length, Crc32C.Compute(Crc32C.Compute(etcdKey), _etcdValue.AsSpan(0, length)));
     }
 
     private void PutVersion(ref int length, ReadOnlySpan<byte> key, in VersionRecord record)

@@ -20,13 +20,13 @@ internal sealed class SliceHash : IDisposable
     private const int EntryBytes = 64;
 
     // The size of the input buffer. Most inputs are numbers, and a hash call for each would cost more than the hashing.
-    private const int GatheredBytesMax = 4096;
+    private const int BufferBytes = 4096;
 
     private readonly VersionReader _versions;
     private readonly long _bytesMax;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-    private readonly byte[] _gathered = GC.AllocateUninitializedArray<byte>(GatheredBytesMax);
-    private int _gatheredBytes;
+    private readonly byte[] _buffer = GC.AllocateUninitializedArray<byte>(BufferBytes);
+    private int _bufferedBytes;
     private byte[] _value = [];
     private long _bytesLeft;
 
@@ -43,17 +43,17 @@ internal sealed class SliceHash : IDisposable
         _bytesLeft = Math.Max(1, _bytesMax);
         bool isHistory = from.Length == 1 + HistoryKey.SuffixBytes && from[0] == HistoryPart;
         ReadOnlySpan<byte> key = from.Length > 0 && from[0] == KeysPart ? from[1..] : default;
-        byte[]? left = isHistory ? null : Keys(key);
-        next = left ?? History(isHistory ? from[1..] : default) ?? [];
+        byte[]? nextKey = isHistory ? null : HashKeys(key);
+        next = nextKey ?? HashHistory(isHistory ? from[1..] : default) ?? [];
         AppendBytes(next);
-        HashGathered();
+        FlushBuffer();
         return _hash.GetHashAndReset();
     }
 
     public void Dispose() => _hash.Dispose();
 
     // Hashes keys. Returns the start of the next slice, or null after the last key.
-    private byte[]? Keys(ReadOnlySpan<byte> from)
+    private byte[]? HashKeys(ReadOnlySpan<byte> from)
     {
         VersionScan newest = _versions.Scan(new KeyInterval(from.ToArray(), new byte[1]), _versions.Revision);
         while (newest.MoveNext())
@@ -69,13 +69,13 @@ internal sealed class SliceHash : IDisposable
 
     // Hashes changes. Returns the start of the next slice, or null after the last change. It skips compacted changes, because each member removes
     // them at its own pace.
-    private byte[]? History(ReadOnlySpan<byte> from)
+    private byte[]? HashHistory(ReadOnlySpan<byte> from)
     {
-        (long Revision, int Order) place = (_versions.CompactedRevision + 1, 0);
-        if (!from.IsEmpty && HistoryKey.ReadSuffix(from).CompareTo(place) > 0)
-            place = HistoryKey.ReadSuffix(from);
+        (long Revision, int Order) position = (_versions.CompactedRevision + 1, 0);
+        if (!from.IsEmpty && HistoryKey.ReadSuffix(from).CompareTo(position) > 0)
+            position = HistoryKey.ReadSuffix(from);
         var changes = new ChangeScan(_versions);
-        for (bool found = changes.SeekAtLeast(place.Revision, place.Order); found; found = changes.MoveNext())
+        for (bool found = changes.SeekAtLeast(position.Revision, position.Order); found; found = changes.MoveNext())
         {
             if (_bytesLeft <= 0)
             {
@@ -117,28 +117,28 @@ internal sealed class SliceHash : IDisposable
     {
         Append(bytes.Length);
         _bytesLeft -= bytes.Length + EntryBytes / 2;
-        if (bytes.Length > GatheredBytesMax - _gatheredBytes)
-            HashGathered();
-        if (bytes.Length > GatheredBytesMax)
+        if (bytes.Length > BufferBytes - _bufferedBytes)
+            FlushBuffer();
+        if (bytes.Length > BufferBytes)
         {
             _hash.AppendData(bytes);
             return;
         }
-        bytes.CopyTo(_gathered.AsSpan(_gatheredBytes));
-        _gatheredBytes += bytes.Length;
+        bytes.CopyTo(_buffer.AsSpan(_bufferedBytes));
+        _bufferedBytes += bytes.Length;
     }
 
     private void Append(long number)
     {
-        if (_gatheredBytes > GatheredBytesMax - sizeof(long))
-            HashGathered();
-        BinaryPrimitives.WriteInt64LittleEndian(_gathered.AsSpan(_gatheredBytes), number);
-        _gatheredBytes += sizeof(long);
+        if (_bufferedBytes > BufferBytes - sizeof(long))
+            FlushBuffer();
+        BinaryPrimitives.WriteInt64LittleEndian(_buffer.AsSpan(_bufferedBytes), number);
+        _bufferedBytes += sizeof(long);
     }
 
-    private void HashGathered()
+    private void FlushBuffer()
     {
-        _hash.AppendData(_gathered, 0, _gatheredBytes);
-        _gatheredBytes = 0;
+        _hash.AppendData(_buffer, 0, _bufferedBytes);
+        _bufferedBytes = 0;
     }
 }

@@ -24,7 +24,7 @@ internal sealed class SortedRange(VersionReader versions, RangeQuery query, long
         {
             count++;
             VersionRecord record = scan.Record;
-            if (!query.Keeps(record.ModRevision, record.CreateRevision))
+            if (!query.PassesFilter(record.ModRevision, record.CreateRevision))
                 continue;
             items.Add(versions.Materialize(scan.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
             keyBytes += KeyBytes(items[^1]);
@@ -32,23 +32,23 @@ internal sealed class SortedRange(VersionReader versions, RangeQuery query, long
             // Keep one pair beyond the limit, to detect that there are more.
             if ((items.Count - SurplusMin) / 2 > _limit)
             {
-                items = First(items, _limit + 1);
+                items = SortAndTake(items, _limit + 1);
                 (keyBytes, valueBytes) = (items.Sum(KeyBytes), items.Sum(item => (long)item.Value.Length));
             }
             if ((keyBytes - (SurplusMin * MvccStore.KeyBytesMax)) / 2 > _bytesMax)
-                return Cut(KeyCount.At(versions, interval, revision));
+                return TruncatedResult(KeyCount.AtRevision(versions, interval, revision));
         }
-        List<KeyValue> first = First(items, _limit);
+        List<KeyValue> first = SortAndTake(items, _limit);
         if (first.Sum(item => KeyBytes(item) + (query.KeysOnly ? 0 : item.ValueLength)) > _bytesMax)
-            return Cut(count);
+            return TruncatedResult(count);
         return new RangeResult(RevisionStatus.Ok, first.ConvertAll<KeyValue>(query.KeysOnly ? WithoutValue : WithValue), count, items.Count > _limit);
     }
 
-    private static RangeResult Cut(long count) => new(RevisionStatus.Ok, [], count, more: true) { IsCut = true };
+    private static RangeResult TruncatedResult(long count) => new(RevisionStatus.Ok, [], count, more: true) { IsCut = true };
 
     private static long KeyBytes(KeyValue item) => RangeResult.PairBytes + item.Key.Length;
 
-    private List<KeyValue> First(List<KeyValue> items, long countMax)
+    private List<KeyValue> SortAndTake(List<KeyValue> items, long countMax)
     {
         int sign = query.Order == RangeOrder.Descending ? -1 : 1;
         Comparer<KeyValue> order = Comparer<KeyValue>.Create((left, right) => sign * Compare(left, right));
@@ -77,9 +77,9 @@ internal sealed class SortedRange(VersionReader versions, RangeQuery query, long
         if (item.Value.Length == item.ValueLength)
             return item;
         versions.Reader.Pin();
-        VersionScan one = versions.Scan(new KeyInterval(item.Key, default), revision);
-        Invariant.Check(one.MoveNext());
-        return versions.Materialize(one.Key, one.Record, keysOnly: false);
+        VersionScan scan = versions.Scan(new KeyInterval(item.Key, default), revision);
+        Invariant.Check(scan.MoveNext());
+        return versions.Materialize(scan.Key, scan.Record, keysOnly: false);
     }
 
     private static KeyValue WithoutValue(KeyValue item) => item.Value.IsEmpty

@@ -10,7 +10,7 @@ internal sealed class TransientRules
     public IReadOnlyList<TransientValues> Rules { get; set; } = [];
 
     /// <summary>Whether any rule's key prefix matches a key.</summary>
-    public bool Concern(ReadOnlySpan<byte> key)
+    public bool MatchesKey(ReadOnlySpan<byte> key)
     {
         for (int i = 0; i < Rules.Count; i++)
         {
@@ -22,7 +22,7 @@ internal sealed class TransientRules
 
     /// <summary>Matches a version that is in the caller's own memory. Its value is read only if that decides the result.</summary>
     public bool Match(TreeTransaction transaction, ReadOnlySpan<byte> key, in VersionRecord version)
-        => Concern(key) && (Match(key, []) || Match(key, Value(transaction, version)));
+        => MatchesKey(key) && (Match(key, []) || Match(key, Value(transaction, version)));
 
     public bool Match(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {

@@ -14,11 +14,11 @@ internal sealed class UnsortedVersions(VersionReader versions)
 
     /// <summary>Visits the compacted versions that were still current at one revision, and the uncompacted changes up to another revision.</summary>
     /// <inheritdoc cref="VersionWalk.Walk"/>
-    public void Walk(long keptAt, long last, VersionWalk.Visitor visit)
+    public void Walk(long liveAt, long last, VersionWalk.Visitor visit)
     {
         WalkNewest(last, visit);
-        WalkChanges(keptAt, last, visit);
-        WalkHistory(keptAt, last, visit);
+        WalkChanges(liveAt, last, visit);
+        WalkHistory(liveAt, last, visit);
     }
 
     private void WalkNewest(long last, VersionWalk.Visitor visit)
@@ -33,32 +33,32 @@ internal sealed class UnsortedVersions(VersionReader versions)
     }
 
     // Visits the deletions, and the replaced versions that changes carry. A replaced version was current until its change.
-    private void WalkChanges(long keptAt, long last, VersionWalk.Visitor visit)
+    private void WalkChanges(long liveAt, long last, VersionWalk.Visitor visit)
     {
         var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        HistoryKey.WriteSuffix(place, versions.CompactedRevision + 1, 0);
-        for (bool found = changes.SeekAtLeast(place); found; found = changes.MoveNext())
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        HistoryKey.WriteSuffix(position, versions.CompactedRevision + 1, 0);
+        for (bool found = changes.SeekAtLeast(position); found; found = changes.MoveNext())
         {
             versions.Reader.Pin();
             RevisionEntry change = RevisionEntry.Of(changes);
             if (change.Kind != ChangeKind.Delete && !change.HasReplaced)
                 continue;
-            changes.CopyKey(place);
-            (long revision, int order) = HistoryKey.ReadSuffix(place);
+            changes.CopyKey(position);
+            (long revision, int order) = HistoryKey.ReadSuffix(position);
             ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref _key);
             if (change.HasReplaced && change.Replaced.ModRevision <= last
-                && (revision > keptAt || change.Replaced.ModRevision > versions.CompactedRevision))
+                && (revision > liveAt || change.Replaced.ModRevision > versions.CompactedRevision))
                 visit(key, change.Replaced);
             if (change.Kind == ChangeKind.Delete && revision <= last)
                 visit(key, new VersionRecord { ModRevision = revision, Order = order });
         }
     }
 
-    private void WalkHistory(long keptAt, long last, VersionWalk.Visitor visit)
+    private void WalkHistory(long liveAt, long last, VersionWalk.Visitor visit)
     {
         var finder = new VersionFinder(versions);
-        (long Revision, int Order) kept = (keptAt, int.MaxValue);
+        (long Revision, int Order) livePosition = (liveAt, int.MaxValue);
         var history = new TreeCursor(versions.Reader, versions.Trees[MvccTree.History].Root);
         for (bool found = history.SeekFirst(); found; found = history.MoveNext())
         {
@@ -67,12 +67,12 @@ internal sealed class UnsortedVersions(VersionReader versions)
             if (history.Value.IsEmpty || VersionRecord.Parse(history.Value, history.IsRun) is not { IsDeletion: false } version
                 || version.ModRevision > last)
                 continue;
-            Span<byte> grouped = Scratch.Reserve(ref _key, 2 * history.KeyLength);
-            Span<byte> key = grouped[history.KeyLength..];
-            key = key[..HistoryKey.ReadKey(grouped[..history.CopyKey(grouped)], key)];
+            Span<byte> historyKey = Scratch.Reserve(ref _key, 2 * history.KeyLength);
+            Span<byte> key = historyKey[history.KeyLength..];
+            key = key[..HistoryKey.ReadKey(historyKey[..history.CopyKey(historyKey)], key)];
             // Of a key's compacted versions, visit only the last. The sweep may not have removed the others yet.
             if (version.ModRevision > versions.CompactedRevision
-                || (finder.TryFind(key, kept, out VersionRecord then) && then.Place == version.Place))
+                || (finder.TryFind(key, livePosition, out VersionRecord live) && live.Position == version.Position))
                 visit(key, VersionRecord.Parse(history.Value, history.IsRun));
         }
     }

@@ -22,49 +22,49 @@ internal sealed class VersionFinder(VersionReader versions)
 
     /// <summary>Finds a key's last version or tombstone at or before a position. The record is valid until the reader's next access.</summary>
     /// <returns>False if there is none, or if it has been removed.</returns>
-    public bool TryFind(ReadOnlySpan<byte> key, (long Revision, int Order) place, out VersionRecord record)
+    public bool TryFind(ReadOnlySpan<byte> key, (long Revision, int Order) position, out VersionRecord record)
     {
         bool exists = versions.TryGetNewest(key, out record);
-        if (exists && record.Place.CompareTo(place) <= 0)
+        if (exists && record.Position.CompareTo(position) <= 0)
             return true;
-        return TryFindBefore(key, exists ? record.Place : null, place, out record);
+        return TryFindBefore(key, exists ? record.Position : null, position, out record);
     }
 
     /// <summary>Like <see cref="TryFind"/>, for a key whose newest version is known to be after the position.</summary>
     /// <param name="key">The key.</param>
     /// <param name="newest">The position of the key's newest version, or null if the key is deleted.</param>
-    /// <param name="place">The latest position to accept.</param>
+    /// <param name="position">The latest position to accept.</param>
     /// <param name="record">The version that was found.</param>
-    public bool TryFindBefore(ReadOnlySpan<byte> key, (long Revision, int Order)? newest, (long Revision, int Order) place,
+    public bool TryFindBefore(ReadOnlySpan<byte> key, (long Revision, int Order)? newest, (long Revision, int Order) position,
         out VersionRecord record)
     {
         if (versions.Format >= StoreFormat.Carrying)
         {
-            if (newest is not null && TryGoBack(newest.Value, place, NewestStepsMax, out record))
+            if (newest is not null && TryFollowChain(newest.Value, position, NewestStepsMax, out record))
                 return true;
-            if (FirstBehind(key, place, newest) is { } later && TryGoBack(later, place, int.MaxValue, out record))
+            if (FirstAfter(key, position, newest) is { } later && TryFollowChain(later, position, int.MaxValue, out record))
                 return true;
         }
-        bool found = VersionReader.SeekHistory(_history, key, place.Revision, place.Order, exact: false) && !_history.Value.IsEmpty;
+        bool found = VersionReader.SeekHistory(_history, key, position.Revision, position.Order, exact: false) && !_history.Value.IsEmpty;
         record = found ? VersionRecord.Parse(_history.Value, _history.IsRun) : default;
         return found;
     }
 
     // Returns the position of the key's first history entry after a position, or of its newest version if there is no such entry.
-    private (long Revision, int Order)? FirstBehind(ReadOnlySpan<byte> key, (long Revision, int Order) place, (long Revision, int Order)? newest)
+    private (long Revision, int Order)? FirstAfter(ReadOnlySpan<byte> key, (long Revision, int Order) position, (long Revision, int Order)? newest)
     {
         Scratch.Reserve(ref _historyKey, 2 * HistoryKey.Length(key.Length));
-        int length = HistoryKey.Write(_historyKey, key, place.Revision, place.Order);
-        Span<byte> wanted = _historyKey.AsSpan(0, length);
-        bool found = _history.SeekAtLeast(wanted);
+        int length = HistoryKey.Write(_historyKey, key, position.Revision, position.Order);
+        Span<byte> seekKey = _historyKey.AsSpan(0, length);
+        bool found = _history.SeekAtLeast(seekKey);
         Span<byte> other = _historyKey.AsSpan(length, length);
         while (found && _history.KeyLength == length)
         {
             _history.CopyKey(other);
-            if (!other[..^HistoryKey.SuffixBytes].SequenceEqual(wanted[..^HistoryKey.SuffixBytes]))
+            if (!other[..^HistoryKey.SuffixBytes].SequenceEqual(seekKey[..^HistoryKey.SuffixBytes]))
                 break;
             (long Revision, int Order) later = HistoryKey.ReadSuffix(other[^HistoryKey.SuffixBytes..]);
-            if (later.CompareTo(place) > 0)
+            if (later.CompareTo(position) > 0)
                 return later;
             found = _history.MoveNext();
         }
@@ -73,23 +73,23 @@ internal sealed class VersionFinder(VersionReader versions)
 
     // Follows replaced versions backward from a later change until it reaches the position. Returns false if the chain continues in the history tree,
     // ends, or exceeds the step limit.
-    private bool TryGoBack((long Revision, int Order) from, (long Revision, int Order) place, int stepsMax, out VersionRecord record)
+    private bool TryFollowChain((long Revision, int Order) from, (long Revision, int Order) position, int stepsMax, out VersionRecord record)
     {
         PagePointer revisions = versions.Trees[MvccTree.Revisions].Root;
-        Span<byte> at = stackalloc byte[HistoryKey.SuffixBytes];
+        Span<byte> changeKey = stackalloc byte[HistoryKey.SuffixBytes];
         for (int steps = 0; steps < stepsMax; steps++)
         {
             versions.Reader.Pin();
-            HistoryKey.WriteSuffix(at, from.Revision, from.Order);
-            Invariant.Check(TreeReader.TryGet(versions.Reader, revisions, at, out ReadOnlySpan<byte> value, out bool isRun));
+            HistoryKey.WriteSuffix(changeKey, from.Revision, from.Order);
+            Invariant.Check(TreeReader.TryGet(versions.Reader, revisions, changeKey, out ReadOnlySpan<byte> value, out bool isRun));
             RevisionEntry change = RevisionEntry.Parse(value, isRun);
             if (!change.HasReplaced)
                 break;
             record = change.Replaced;
-            if (record.Place.CompareTo(place) <= 0)
+            if (record.Position.CompareTo(position) <= 0)
                 return true;
-            Invariant.Check(record.Place.CompareTo(from) < 0);
-            from = record.Place;
+            Invariant.Check(record.Position.CompareTo(from) < 0);
+            from = record.Position;
         }
         record = default;
         return false;

@@ -79,7 +79,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         {
             var interval = new KeyInterval(query.Key, query.RangeEnd);
             if (query.CountOnly)
-                return new RangeResult(RevisionStatus.Ok, [], KeyCount.At(this, interval, revision), false);
+                return new RangeResult(RevisionStatus.Ok, [], KeyCount.AtRevision(this, interval, revision), false);
             if (interval.IsSingle && revision == Revision)
                 return CollectNewest(query);
             return query.IsSorted ? new SortedRange(this, query, revision).Collect(interval) : Collect(query, interval, revision);
@@ -112,11 +112,11 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     // The fast path for an etcd get of a single key: one descent and no cursor.
     private RangeResult CollectNewest(RangeQuery query)
     {
-        bool isThere = TryGetNewest(query.Key.Span, out VersionRecord record);
-        KeyValue[] items = isThere && query.Keeps(record.ModRevision, record.CreateRevision)
+        bool exists = TryGetNewest(query.Key.Span, out VersionRecord record);
+        KeyValue[] items = exists && query.PassesFilter(record.ModRevision, record.CreateRevision)
             ? [Materialize(query.Key.Span, record, query.KeysOnly)]
             : [];
-        return new RangeResult(RevisionStatus.Ok, items, isThere ? 1 : 0, false);
+        return new RangeResult(RevisionStatus.Ok, items, exists ? 1 : 0, false);
     }
 
     // Reads a range in key order.
@@ -127,23 +127,23 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         long bytesLeft = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
         var items = new List<KeyValue>();
         Memory<byte> buffer = query.Buffer;
-        RunReader? runs = null;
+        OverflowRunReader? runs = null;
         long count = 0;
         while (scan.MoveNext())
         {
             count++;
             VersionRecord record = scan.Record;
-            if (!query.Keeps(record.ModRevision, record.CreateRevision))
+            if (!query.PassesFilter(record.ModRevision, record.CreateRevision))
                 continue;
             bytesLeft -= RangeResult.PairBytes + scan.Key.Length + (query.KeysOnly ? 0 : record.ValueLength);
             if (items.Count == limit || (bytesLeft < 0 && items.Count > 0))
             {
                 runs?.Finish();
-                long total = query.SkipsCount ? items.Count : KeyCount.At(this, interval, revision);
+                long total = query.SkipsCount ? items.Count : KeyCount.AtRevision(this, interval, revision);
                 return new RangeResult(RevisionStatus.Ok, items, total, more: true) { IsCut = items.Count < limit };
             }
             if (!query.KeysOnly && IsPlainRun(record))
-                runs ??= new RunReader(store.File);
+                runs ??= new OverflowRunReader(store.File);
             items.Add(Materialize(scan.Key, record, query.KeysOnly, ref buffer, runs));
         }
         runs?.Finish();
@@ -153,12 +153,12 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     /// <summary>Copies a version out of its page; key and value share one array. This may begin a new access of the reader.</summary>
     public KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly)
     {
-        Memory<byte> none = default;
-        return Materialize(key, record, keysOnly, ref none, runs: null);
+        Memory<byte> noBuffer = default;
+        return Materialize(key, record, keysOnly, ref noBuffer, runs: null);
     }
 
     // Copies a version. If a run reader is given, a large value is filled in only when that reader finishes.
-    private KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer, RunReader? runs)
+    private KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer, OverflowRunReader? runs)
     {
         long valueLength = record.ValueLength;
         int length = key.Length + (keysOnly ? 0 : (int)valueLength);
@@ -186,13 +186,13 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     /// <param name="exact">Whether to accept only the entry at exactly that position.</param>
     public static bool SeekHistory(TreeCursor cursor, ReadOnlySpan<byte> key, long revision, int order, bool exact)
     {
-        Span<byte> wanted = stackalloc byte[HistoryKey.Length(key.Length)];
-        HistoryKey.Write(wanted, key, revision, order);
-        if (!cursor.SeekAtMost(wanted) || cursor.KeyLength != wanted.Length)
+        Span<byte> seekKey = stackalloc byte[HistoryKey.Length(key.Length)];
+        HistoryKey.Write(seekKey, key, revision, order);
+        if (!cursor.SeekAtMost(seekKey) || cursor.KeyLength != seekKey.Length)
             return false;
-        Span<byte> found = stackalloc byte[wanted.Length];
+        Span<byte> found = stackalloc byte[seekKey.Length];
         cursor.CopyKey(found);
-        int compared = exact ? wanted.Length : wanted.Length - HistoryKey.SuffixBytes;
-        return found[..compared].SequenceEqual(wanted[..compared]);
+        int compared = exact ? seekKey.Length : seekKey.Length - HistoryKey.SuffixBytes;
+        return found[..compared].SequenceEqual(seekKey[..compared]);
     }
 }

@@ -14,7 +14,7 @@ internal sealed class VersionScan
     private readonly KeyInterval _interval;
     private readonly long _revision;
     private readonly TreeCursor _keys;
-    private readonly BufferedKeyCursor? _waiting;
+    private readonly BufferedKeyCursor? _buffered;
     private readonly TreeCursor? _history;
     private readonly VersionFinder? _finder;
     private byte[] _candidate = new byte[64];
@@ -22,7 +22,7 @@ internal sealed class VersionScan
     private byte[] _record = [];
     private int _recordLength;
     private bool _recordIsRun;
-    private bool _onKeys;
+    private bool _isFromKeysTree;
     private bool _started;
     private bool _advanceKeys;
     private int _keyLength;
@@ -34,7 +34,7 @@ internal sealed class VersionScan
         _revision = revision;
         _keys = new TreeCursor(_reader, versions.Trees[MvccTree.Keys].Root);
         if (BufferedVersion.Count(versions.Trees) > 0)
-            _waiting = new BufferedKeyCursor(versions);
+            _buffered = new BufferedKeyCursor(versions);
         if (revision >= versions.Revision)
             return;
         _history = new TreeCursor(_reader, versions.Trees[MvccTree.History].Root);
@@ -45,19 +45,19 @@ internal sealed class VersionScan
     public ReadOnlySpan<byte> Key => _candidate.AsSpan(0, _keyLength);
 
     /// <summary>The current version. It is valid until the scan moves or another operation begins.</summary>
-    public VersionRecord Record => VersionRecord.Parse(Stored(out bool isRun), isRun);
+    public VersionRecord Record => VersionRecord.Parse(GetStoredBytes(out bool isRun), isRun);
 
     /// <summary>Returns the current version's stored bytes, and whether its value is in an overflow run.</summary>
-    public ReadOnlySpan<byte> Stored(out bool isRun)
+    public ReadOnlySpan<byte> GetStoredBytes(out bool isRun)
     {
         isRun = _recordIsRun;
-        return _onKeys ? Newest(out isRun) : _record.AsSpan(0, _recordLength);
+        return _isFromKeysTree ? Newest(out isRun) : _record.AsSpan(0, _recordLength);
     }
 
     public bool MoveNext() => _history is null ? MoveNewest() : MoveOlder(_history);
 
     /// <summary>Counts the versions not yet seen, one by one.</summary>
-    public long CountRest()
+    public long CountRemaining()
     {
         long count = 0;
         while (MoveNext())
@@ -69,8 +69,8 @@ internal sealed class VersionScan
     private ReadOnlySpan<byte> Newest(out bool isRun)
     {
         isRun = false;
-        if (_waiting is not null && _waiting.Has(Key))
-            return _waiting.Version;
+        if (_buffered is not null && _buffered.AdvanceTo(Key))
+            return _buffered.Version;
         NodePage leaf = _keys.Entry(out int index);
         isRun = (leaf.ValueInfo(index) & NodePage.RunFlag) != 0;
         return leaf.Value(index);
@@ -82,7 +82,7 @@ internal sealed class VersionScan
         _started = true;
         if (!found)
             return false;
-        _onKeys = true;
+        _isFromKeysTree = true;
         _keyLength = Copy(_keys, ref _candidate);
         return _interval.EndsAfter(Key);
     }
@@ -92,10 +92,10 @@ internal sealed class VersionScan
         if (!_started)
             Start(history);
         _started = true;
-        while (TakeCandidate(history, out bool inKeys))
+        while (NextCandidate(history, out bool inKeys))
         {
             _reader.Pin();
-            if (TryTake(_finder!, inKeys))
+            if (TryLoadVersion(_finder!, inKeys))
                 return true;
         }
         return false;
@@ -109,7 +109,7 @@ internal sealed class VersionScan
     }
 
     // Selects the smaller of the two cursors' keys. The history cursor skips that key's entries now, and the keys cursor advances on the next call.
-    private bool TakeCandidate(TreeCursor history, out bool inKeys)
+    private bool NextCandidate(TreeCursor history, out bool inKeys)
     {
         inKeys = _keys.IsValid;
         if (_started && _advanceKeys)
@@ -150,17 +150,17 @@ internal sealed class VersionScan
         return _historyKey.AsSpan(0, length + HistoryKey.SuffixBytes);
     }
 
-    private bool TryTake(VersionFinder finder, bool inKeys)
+    private bool TryLoadVersion(VersionFinder finder, bool inKeys)
     {
         (long Revision, int Order)? newest = null;
         if (inKeys)
         {
             VersionRecord record = VersionRecord.Parse(Newest(out bool isRun), isRun);
             if (record.ModRevision <= _revision)
-                return Take(record);
-            newest = record.Place;
+                return SetCurrent(record);
+            newest = record.Position;
         }
-        return finder.TryFindBefore(Key, newest, (_revision, int.MaxValue), out VersionRecord older) && !older.IsDeletion && Take(older);
+        return finder.TryFindBefore(Key, newest, (_revision, int.MaxValue), out VersionRecord older) && !older.IsDeletion && SetCurrent(older);
     }
 
     // Encodes a key for the history tree, and leaves room for the suffix.
@@ -176,20 +176,20 @@ internal sealed class VersionScan
         int length = leaf.KeyLength(index);
         fixed (byte* key = Scratch.Reserve(ref buffer, length))
         {
-            if (leaf.IsLong(index))
+            if (leaf.IsLongKey(index))
                 return cursor.CopyKey(buffer);
-            ShortCopy.Copy(leaf.At + leaf.PrefixOffset, key, leaf.PrefixLength);
-            ShortCopy.Copy(leaf.At + leaf.CellOffset(index) + NodePage.LeafCellBytes, key + leaf.PrefixLength, length - leaf.PrefixLength);
+            ShortCopy.Copy(leaf.Start + leaf.PrefixOffset, key, leaf.PrefixLength);
+            ShortCopy.Copy(leaf.Start + leaf.CellOffset(index) + NodePage.LeafCellBytes, key + leaf.PrefixLength, length - leaf.PrefixLength);
         }
         return length;
     }
 
-    private bool Take(in VersionRecord record)
+    private bool SetCurrent(in VersionRecord record)
     {
         Scratch.Reserve(ref _record, VersionRecord.HeaderBytesMax + record.Value.Length);
         _recordLength = record.Write(_record);
         _recordIsRun = record.IsRun;
-        _onKeys = false;
+        _isFromKeysTree = false;
         return true;
     }
 }

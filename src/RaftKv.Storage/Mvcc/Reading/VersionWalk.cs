@@ -13,27 +13,27 @@ internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = Ve
     public delegate void Visitor(ReadOnlySpan<byte> key, in VersionRecord version);
 
     /// <summary>Visits the versions.</summary>
-    /// <param name="keptAt">Compacted versions are included if they were still current at this revision.</param>
+    /// <param name="liveAt">Compacted versions are included if they were still current at this revision.</param>
     /// <param name="last">The last revision.</param>
     /// <param name="visit">Receives each version, and each deletion after the compacted revision.</param>
-    public void Walk(long keptAt, long last, Visitor visit)
+    public void Walk(long liveAt, long last, Visitor visit)
     {
-        WalkCompacted(keptAt, visit);
+        WalkCompacted(liveAt, visit);
         WalkChanges(versions.CompactedRevision + 1, last, visit);
     }
 
     private void WalkChanges(long first, long last, Visitor visit)
     {
-        var carriers = new CarrierIndex(versions, first);
+        var carriers = new ReplacingChangeIndex(versions, first);
         var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        HistoryKey.WriteSuffix(place, first, 0);
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        HistoryKey.WriteSuffix(position, first, 0);
         int count = 0;
-        for (bool found = changes.SeekAtLeast(place); found; found = changes.MoveNext())
+        for (bool found = changes.SeekAtLeast(position); found; found = changes.MoveNext())
         {
             versions.Reader.Pin();
-            changes.CopyKey(place);
-            (long revision, int order) = HistoryKey.ReadSuffix(place);
+            changes.CopyKey(position);
+            (long revision, int order) = HistoryKey.ReadSuffix(position);
             if (revision > last)
                 return;
             RevisionEntry change = RevisionEntry.Of(changes);
@@ -47,9 +47,9 @@ internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = Ve
         }
     }
 
-    private void WalkCompacted(long keptAt, Visitor visit)
+    private void WalkCompacted(long liveAt, Visitor visit)
     {
-        for (CompactedVersionScan scan = new(versions, keptAt, sortBytesMax); scan.MoveNext();)
+        for (CompactedVersionScan scan = new(versions, liveAt, sortBytesMax); scan.MoveNext();)
             visit(scan.Key, scan.ReadRecord());
     }
 }

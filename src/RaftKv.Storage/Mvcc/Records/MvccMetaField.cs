@@ -15,16 +15,16 @@ internal static class MvccMetaField
     public const int AppliedIndex = 5;
 
     /// <summary>The target revision of the running sweep. No sweep is running unless this exceeds <see cref="SweptRevision"/>.</summary>
-    public const int SweepTop = 7;
+    public const int SweepTarget = 7;
 
     /// <summary>The revision that the sweep has reached. The sweep of format 2 runs from newer to older revisions.</summary>
-    public const int SweepSeen = 8;
+    public const int SweepCursor = 8;
 
     /// <summary>The order that the sweep has reached within that revision.</summary>
-    public const int SweepSeenOrder = 9;
+    public const int SweepCursorOrder = 9;
 
     /// <summary>How many changes carry a version that they replaced.</summary>
-    public const int Carried = 10;
+    public const int CarriedVersions = 10;
 
     /// <summary>The generation that receives new waiting versions; see <see cref="BufferedVersions"/>.</summary>
     public const int Generation = 11;

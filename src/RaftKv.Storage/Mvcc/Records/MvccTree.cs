@@ -19,14 +19,14 @@ internal static class MvccTree
     public const int Blobs = 4;
 
     /// <summary>User key to the generation that contains its waiting version, for recently written keys.</summary>
-    public const int WaitingKeys = 5;
+    public const int BufferedKeys = 5;
 
     /// <summary>(Generation, user key) to a version, encoded as in the keys tree; see <see cref="Mvcc.BufferedVersions"/>.</summary>
     public const int BufferedVersions = 6;
 
     /// <summary>
-    /// Older entries, moved here from <see cref="WaitingKeys"/> when it grew too large. If both trees have a key, the entry in
-    /// <see cref="WaitingKeys"/> takes precedence.
+    /// Older entries, moved here from <see cref="BufferedKeys"/> when it grew too large. If both trees have a key, the entry in
+    /// <see cref="BufferedKeys"/> takes precedence.
     /// </summary>
-    public const int EarlyWaitingKeys = 7;
+    public const int OlderBufferedKeys = 7;
 }

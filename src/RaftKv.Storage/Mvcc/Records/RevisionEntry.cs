@@ -89,15 +89,15 @@ internal readonly ref struct RevisionEntry
     public static void Put(TreeStore store, TreeTransaction transaction, ChangeKind kind, ReadOnlySpan<byte> key, long revision, int order)
     {
         bool isRun = 1 + key.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKey.SuffixBytes);
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        HistoryKey.WriteSuffix(place, revision, order);
-        Span<byte> what = stackalloc byte[1 + (isRun ? RunReference.Bytes : key.Length)];
-        what[0] = (byte)kind;
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        HistoryKey.WriteSuffix(position, revision, order);
+        Span<byte> entry = stackalloc byte[1 + (isRun ? RunReference.Bytes : key.Length)];
+        entry[0] = (byte)kind;
         if (isRun)
-            store.Writer.WriteValue(transaction, key).Write(what[1..]);
+            store.Writer.WriteValue(transaction, key).Write(entry[1..]);
         else
-            key.CopyTo(what[1..]);
-        store.Writer.Put(transaction, MvccTree.Revisions, place, what, isRun);
+            key.CopyTo(entry[1..]);
+        store.Writer.Put(transaction, MvccTree.Revisions, position, entry, isRun);
     }
 
     /// <summary>Puts an entry of the carrying form. <see cref="CanCarry"/> must be true for it.</summary>
@@ -105,17 +105,17 @@ internal readonly ref struct RevisionEntry
     /// <param name="transaction">The transaction.</param>
     /// <param name="change">The change's kind, and whether the history tree has a milestone for it.</param>
     /// <param name="key">The key.</param>
-    /// <param name="place">Revision, and order inside it.</param>
+    /// <param name="position">Revision, and order inside it.</param>
     /// <param name="replaced">The version replaced, as it is stored; empty for none.</param>
     /// <param name="isRun">Whether the replaced value is in an overflow run. The entry takes ownership of that run.</param>
     public static void PutCarrying(TreeStore store, TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
-        (long Revision, int Order) place, ReadOnlySpan<byte> replaced, bool isRun)
+        (long Revision, int Order) position, ReadOnlySpan<byte> replaced, bool isRun)
     {
-        Span<byte> at = stackalloc byte[HistoryKey.SuffixBytes];
-        HistoryKey.WriteSuffix(at, place.Revision, place.Order);
-        Span<byte> what = stackalloc byte[HeadBytesMax + key.Length + replaced.Length];
-        int length = WriteCarrying(what, change, key, replaced);
-        store.Writer.Put(transaction, MvccTree.Revisions, at, what[..length], isRun);
+        Span<byte> changeKey = stackalloc byte[HistoryKey.SuffixBytes];
+        HistoryKey.WriteSuffix(changeKey, position.Revision, position.Order);
+        Span<byte> entry = stackalloc byte[HeadBytesMax + key.Length + replaced.Length];
+        int length = WriteCarrying(entry, change, key, replaced);
+        store.Writer.Put(transaction, MvccTree.Revisions, changeKey, entry[..length], isRun);
     }
 
     /// <summary>Writes the carrying form, and returns its length.</summary>

@@ -10,7 +10,7 @@ internal static class StoreFormat
     public const int Carrying = 3;
 
     /// <summary>A key's newest version may be buffered outside its leaf; see <see cref="BufferedVersions"/>.</summary>
-    public const int Waiting = 4;
+    public const int Buffered = 4;
 
     /// <summary>A value that does not fit its cell may be compressed, and may share pages with other values.</summary>
     public const int Packed = Pages.MetaPage.PackingVersion;

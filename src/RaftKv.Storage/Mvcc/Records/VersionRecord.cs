@@ -12,7 +12,7 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 internal readonly ref struct VersionRecord
 {
-    private const int Numbers = 5;
+    private const int VarintCount = 5;
 
     /// <summary>The maximum size of the five varints.</summary>
     public const int HeaderBytesMax = 10 + 5 + 10 + 10 + 10;
@@ -35,15 +35,15 @@ internal readonly ref struct VersionRecord
     public bool IsDeletion => Version == 0;
 
     /// <summary>The version's position (revision and order), which identifies and orders the versions of a key.</summary>
-    public (long Revision, int Order) Place => (ModRevision, Order);
+    public (long Revision, int Order) Position => (ModRevision, Order);
 
     public static VersionRecord Parse(ReadOnlySpan<byte> bytes, bool isRun)
     {
-        long mod = TakeNumber(ref bytes);
-        int order = (int)TakeNumber(ref bytes);
-        long create = mod - TakeNumber(ref bytes);
-        long version = TakeNumber(ref bytes);
-        ulong lease = (ulong)TakeNumber(ref bytes);
+        long mod = ReadVarint(ref bytes);
+        int order = (int)ReadVarint(ref bytes);
+        long create = mod - ReadVarint(ref bytes);
+        long version = ReadVarint(ref bytes);
+        ulong lease = (ulong)ReadVarint(ref bytes);
         return new VersionRecord
         {
             ModRevision = mod,
@@ -63,13 +63,13 @@ internal readonly ref struct VersionRecord
         {
             // Each varint ends with a byte whose top bit is clear. The value starts after the fifth such byte.
             uint ends = ~Vector128.Create(bytes).ExtractMostSignificantBits() & 0xFFFF;
-            for (int number = 1; number < Numbers; number++)
+            for (int number = 1; number < VarintCount; number++)
                 ends &= ends - 1;
             if (ends != 0)
                 return bytes[(BitOperations.TrailingZeroCount(ends) + 1)..];
         }
-        for (int number = 0; number < Numbers; number++)
-            TakeNumber(ref bytes);
+        for (int number = 0; number < VarintCount; number++)
+            ReadVarint(ref bytes);
         return bytes;
     }
 
@@ -113,7 +113,7 @@ internal readonly ref struct VersionRecord
 
     public long ValueLength => TreeValue.Length(Value, IsRun);
 
-    private static long TakeNumber(ref ReadOnlySpan<byte> bytes)
+    private static long ReadVarint(ref ReadOnlySpan<byte> bytes)
     {
         ulong number = 0;
         for (int i = 0; i < 10; i++)

@@ -34,40 +34,40 @@ public static class StoreSalvage
         ArgumentNullException.ThrowIfNull(target);
         if (target.Exists(MvccStore.FileName))
             throw new ArgumentException($"{target.Path} holds a store already.", nameof(target));
-        var unusable = new List<StoreSalvageLoss>();
-        using ExpandedStore expanded = ExpandedStore.Open(damaged, (damage, tree) => unusable.Add(LostBlocks(damage, tree)));
+        var initialLosses = new List<StoreSalvageLoss>();
+        using ExpandedStore expanded = ExpandedStore.Open(damaged, (damage, tree) => initialLosses.Add(LostBlocks(damage, tree)));
         using IStorageFile file = expanded.Files.Open(MvccStore.FileName);
-        bool hasAllVersions = unusable.TrueForAll(loss => loss.Part == StoreSalvagePart.Blobs);
-        MetaPage meta = Choose(file, unusable);
+        bool hasAllVersions = initialLosses.TrueForAll(loss => loss.Part == StoreSalvagePart.Blobs);
+        MetaPage meta = ChooseCheckpoint(file, initialLosses);
         var counter = new EntryCounter(meta, progress);
-        StoreSalvageReport report = (hasAllVersions ? Copy(file, meta, unusable, target, counter, keepsHistory: true) : null)
-            ?? Copy(file, meta, unusable, target, counter, keepsHistory: false)!;
+        StoreSalvageReport report = (hasAllVersions ? Copy(file, meta, initialLosses, target, counter, keepsHistory: true) : null)
+            ?? Copy(file, meta, initialLosses, target, counter, keepsHistory: false)!;
         TemporaryFile.Commit(target, TemporaryName, MvccStore.FileName, replaces: false);
         return report;
     }
 
     // Makes one attempt to copy. Returns null if the history should be kept but a version is lost.
-    private static StoreSalvageReport? Copy(IStorageFile file, MetaPage meta, List<StoreSalvageLoss> unusable, IStorageDirectory target,
+    private static StoreSalvageReport? Copy(IStorageFile file, MetaPage meta, List<StoreSalvageLoss> initialLosses, IStorageDirectory target,
         EntryCounter counter, bool keepsHistory)
     {
         counter.Restart();
         if (target.Exists(TemporaryName))
             target.Delete(TemporaryName);
-        List<StoreSalvageLoss> losses = [.. unusable];
+        List<StoreSalvageLoss> losses = [.. initialLosses];
         var walk = new StoreSalvageWalk(new PageFile(file, meta.PageSizeBytes), losses, meta.Trees[MetaPage.FragmentTree].Root);
         var marks = (long[])meta.Marks.Clone();
         long revision = marks[MvccMetaField.Revision] + 1;
         bool keepsChanges = keepsHistory && MetaPage.VersionOf(marks) >= StoreFormat.Carrying;
-        using var copy = new StoreSalvageCopy(target, TemporaryName, meta, makesRevisions: !keepsChanges);
-        var waiting = new StoreSalvageBuffered(walk, meta);
+        using var copy = new StoreSalvageCopy(target, TemporaryName, meta, rebuildsRevisions: !keepsChanges);
+        var buffered = new BufferedVersionSalvage(walk, meta);
         walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTree.Keys], (key, value, run) =>
         {
             counter.Add();
-            if (waiting.TryTakeNewest(key, ref value))
+            if (buffered.TryTakeNewest(key, ref value))
                 copy.PutKey(key, value, run);
         });
-        if (losses.Count > unusable.Count)
-            StoreSalvageBuffered.Rescue(walk.File, meta, losses, copy);
+        if (losses.Count > initialLosses.Count)
+            BufferedVersionSalvage.Rescue(walk.File, meta, losses, copy);
         walk.Walk(StoreSalvagePart.History, meta.Trees[MvccTree.History], (key, value, run) =>
         {
             counter.Add();
@@ -76,20 +76,20 @@ public static class StoreSalvage
         });
         if (MetaPage.VersionOf(marks) >= StoreFormat.Carrying)
         {
-            walk.Walk(StoreSalvagePart.Changes, meta.Trees[MvccTree.Revisions], (place, value, run) =>
+            walk.Walk(StoreSalvagePart.Changes, meta.Trees[MvccTree.Revisions], (position, value, run) =>
             {
                 counter.Add();
                 if (keepsHistory)
-                    copy.PutChange(place, value, run);
+                    copy.PutChange(position, value, run);
             });
         }
-        if (keepsHistory && losses.Count > unusable.Count)
+        if (keepsHistory && losses.Count > initialLosses.Count)
             return null;
         walk.Walk(StoreSalvagePart.Blobs, meta.Trees[MvccTree.Blobs], copy.PutBlob);
         if (!keepsHistory)
         {
             marks[MvccMetaField.CompactedRevision] = marks[MvccMetaField.SweptRevision] = revision;
-            marks[MvccMetaField.Carried] = 0;
+            marks[MvccMetaField.CarriedVersions] = 0;
         }
         long keys = copy.Keys;
         CheckReport check = copy.Complete(marks);
@@ -126,9 +126,9 @@ public static class StoreSalvage
         return record.IsDeletion && record.ModRevision == revision;
     }
 
-    private static MetaPage Choose(IStorageFile file, List<StoreSalvageLoss> unusable)
+    private static MetaPage ChooseCheckpoint(IStorageFile file, List<StoreSalvageLoss> initialLosses)
     {
-        List<MetaPage> metas = ReadMetas(file, unusable);
+        List<MetaPage> metas = ReadMetas(file, initialLosses);
         if (metas.Count == 0)
             throw new StorageCorruptException(file.Name, 0, "both meta pages are invalid");
         var newer = new List<StoreSalvageLoss>();
@@ -139,15 +139,15 @@ public static class StoreSalvage
             PagePointer root = meta.Trees[MvccTree.Keys].Root;
             if (walk.CanRead(root, out string reason) && walk.CanRead(root = meta.Trees[MetaPage.FragmentTree].Root, out reason))
             {
-                unusable.AddRange(newer);
+                initialLosses.AddRange(newer);
                 return meta;
             }
-            newer.Add(Checkpoint(file, pages.OffsetOf(root.Page), root.Page, reason));
+            newer.Add(CheckpointLoss(file, pages.OffsetOf(root.Page), root.Page, reason));
         }
         return metas.MaxBy(meta => meta.Sequence)!;
     }
 
-    private static List<MetaPage> ReadMetas(IStorageFile file, List<StoreSalvageLoss> unusable)
+    private static List<MetaPage> ReadMetas(IStorageFile file, List<StoreSalvageLoss> initialLosses)
     {
         var metas = new List<MetaPage>();
         bool isUnwritten = false;
@@ -160,11 +160,11 @@ public static class StoreSalvage
             if (MetaPage.TryRead(bytes, file.Name, offset) is { } meta && meta.Sequence % 2 == slot)
                 metas.Add(meta);
             else
-                unusable.Add(Checkpoint(file, offset, 0, reason ?? "the meta page is invalid"));
+                initialLosses.Add(CheckpointLoss(file, offset, 0, reason ?? "the meta page is invalid"));
         }
         // A new file has written only one of its two meta slots, so the other slot is not a loss.
         if (isUnwritten && metas is [{ Sequence: 1 }])
-            unusable.Clear();
+            initialLosses.Clear();
         return metas;
     }
 
@@ -194,6 +194,6 @@ public static class StoreSalvage
         return new StoreSalvageLoss(part, damage.File, damage.Offset, 0, default, default, 0, damage.Message);
     }
 
-    private static StoreSalvageLoss Checkpoint(IStorageFile file, long offset, uint page, string reason)
+    private static StoreSalvageLoss CheckpointLoss(IStorageFile file, long offset, uint page, string reason)
         => new(StoreSalvagePart.Checkpoint, file.Name, offset, page, default, default, 0, reason);
 }

@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 internal sealed class StoreSalvageCopy : IDisposable
 {
-    private readonly bool _makesRevisions;
+    private readonly bool _rebuildsRevisions;
     private const long CacheBytes = 64 << 20;
     private const int EntriesPerBatch = 1000;
 
@@ -25,12 +25,12 @@ internal sealed class StoreSalvageCopy : IDisposable
     /// <param name="directory">The directory for the copy.</param>
     /// <param name="name">Name of its file.</param>
     /// <param name="source">The checkpoint that is copied. The copy has its page size and format.</param>
-    /// <param name="makesRevisions">
+    /// <param name="rebuildsRevisions">
     /// Whether to rebuild the revisions tree from the versions. If false, the caller supplies it through <see cref="PutChange"/>.
     /// </param>
-    public StoreSalvageCopy(IStorageDirectory directory, string name, MetaPage source, bool makesRevisions)
+    public StoreSalvageCopy(IStorageDirectory directory, string name, MetaPage source, bool rebuildsRevisions)
     {
-        _makesRevisions = makesRevisions;
+        _rebuildsRevisions = rebuildsRevisions;
         _store = TreeStore.Open(directory, name, source.PageSizeBytes, CacheBytes);
         _cell = new byte[source.PageSizeBytes];
         _key = new byte[LeaseIndex.LeaseBytes + MvccStore.KeyBytesMax];
@@ -68,9 +68,9 @@ internal sealed class StoreSalvageCopy : IDisposable
         EndEntry();
     }
 
-    public void PutChange(ReadOnlySpan<byte> place, ReadOnlySpan<byte> value, byte[]? run)
+    public void PutChange(ReadOnlySpan<byte> position, ReadOnlySpan<byte> value, byte[]? run)
     {
-        Put(MvccTree.Revisions, place, value, run);
+        Put(MvccTree.Revisions, position, value, run);
         EndEntry();
     }
 
@@ -94,7 +94,7 @@ internal sealed class StoreSalvageCopy : IDisposable
 
     private void PutRevision(ReadOnlySpan<byte> key, in VersionRecord record)
     {
-        if (!_makesRevisions)
+        if (!_rebuildsRevisions)
             return;
         ChangeKind kind = record.IsDeletion ? ChangeKind.Delete : ChangeKind.Put;
         _transaction.BeginChange(usesReserve: false);

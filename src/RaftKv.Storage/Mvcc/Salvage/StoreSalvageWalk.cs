@@ -9,12 +9,12 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLoss> losses, PagePointer fragments = default)
 {
     // A small cache is enough, because most lookups follow each other in order.
-    private const int PagesKept = 1024;
+    private const int CacheSize = 1024;
 
-    private readonly Loaded[] _loaded = new Loaded[PagesKept];
+    private readonly CachedPage[] _cache = new CachedPage[CacheSize];
 
     // A cached page. Its bytes are null if it is unreadable.
-    private readonly record struct Loaded(uint Page, byte[]? Bytes, string Reason);
+    private readonly record struct CachedPage(uint Page, byte[]? Bytes, string Reason);
 
     /// <summary>Receives an entry. The run is the value that the cell refers to, decompressed, or null if the value is inline.</summary>
     public delegate void EntryAction(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? run);
@@ -28,48 +28,48 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
         return root.IsNone || TryLoad(root, -1, out reason) is not null;
     }
 
-    public void Walk(StoreSalvagePart part, TreeRoot tree, EntryAction entry)
+    public void Walk(StoreSalvagePart part, TreeRoot tree, EntryAction visit)
     {
         if (!tree.Root.IsNone)
-            Visit(part, tree.Root, -1, tree.Count, [], [], entry);
+            Visit(part, tree.Root, -1, tree.Count, [], [], visit);
     }
 
     // Visits a subtree. The bounds are the separators around its page, and an empty bound is unknown.
-    private void Visit(StoreSalvagePart part, PagePointer pointer, int level, long entries, byte[] low, byte[] high, EntryAction entry)
+    private void Visit(StoreSalvagePart part, PagePointer pointer, int level, long entries, byte[] low, byte[] high, EntryAction visit)
     {
         if (TryLoad(pointer, level, out string defect) is not byte[] bytes)
         {
-            Lose(part, pointer.Page, entries, low, high, defect);
+            ReportLoss(part, pointer.Page, entries, low, high, defect);
             return;
         }
-        fixed (byte* at = bytes)
+        fixed (byte* address = bytes)
         {
-            var page = new NodePage(at);
+            var page = new NodePage(address);
             for (int i = 0; i < page.Count; i++)
             {
                 string reason = "";
-                byte[]? key = i == 0 && !page.IsLeaf ? low : TryKey(page, i, out reason);
-                byte[] end = i + 1 < page.Count ? TryKey(page, i + 1, out _) ?? high : high;
+                byte[]? key = i == 0 && !page.IsLeaf ? low : TryReadKey(page, i, out reason);
+                byte[] end = i + 1 < page.Count ? TryReadKey(page, i + 1, out _) ?? high : high;
                 if (!page.IsLeaf)
-                    Visit(part, page.Child(i), page.Level - 1, page.ChildCount(i), key ?? low, end, entry);
+                    Visit(part, page.Child(i), page.Level - 1, page.ChildCount(i), key ?? low, end, visit);
                 else if (key is not null)
-                    VisitEntry(part, page, i, key, entry);
+                    VisitEntry(part, page, i, key, visit);
                 else
-                    Lose(part, page.KeyRun(i).Page, 1, low, end, reason);
+                    ReportLoss(part, page.KeyRun(i).Page, 1, low, end, reason);
                 low = key is null ? low : page.IsLeaf ? [.. key, 0] : key;
             }
         }
     }
 
-    private void VisitEntry(StoreSalvagePart part, NodePage page, int index, byte[] key, EntryAction entry)
+    private void VisitEntry(StoreSalvagePart part, NodePage page, int index, byte[] key, EntryAction visit)
     {
         ReadOnlySpan<byte> value = page.Value(index);
         if ((page.ValueInfo(index) & NodePage.RunFlag) == 0)
-            entry(key, value, null);
+            visit(key, value, null);
         else if (TryReadValue(page.Reference(index), out (uint Page, string Reason) damage) is byte[] run)
-            entry(key, value, run);
+            visit(key, value, run);
         else
-            Lose(part, damage.Page, 1, key, [.. key, 0], damage.Reason);
+            ReportLoss(part, damage.Page, 1, key, [.. key, 0], damage.Reason);
     }
 
     private byte[]? TryReadValue(ValueReference value, out (uint Page, string Reason) damage)
@@ -97,7 +97,7 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
         Span<byte> key = stackalloc byte[Fragments.KeyBytes];
         for (int done = 0; done < stored.Length;)
         {
-            Fragments.WriteKey(key, value.Place + done);
+            Fragments.WriteKey(key, value.Location + done);
             if (TryFind(fragments, key, out byte[]? fragment) is { } unreadable)
             {
                 damage = unreadable;
@@ -117,14 +117,14 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
         value = null;
         for (int level = -1; !pointer.IsNone;)
         {
-            ref Loaded loaded = ref _loaded[pointer.Page % PagesKept];
-            if (loaded.Page != pointer.Page)
-                loaded = new Loaded(pointer.Page, TryLoad(pointer, level, out string reason), reason);
-            if (loaded.Bytes is null)
-                return (pointer.Page, loaded.Reason);
-            fixed (byte* at = loaded.Bytes)
+            ref CachedPage cached = ref _cache[pointer.Page % CacheSize];
+            if (cached.Page != pointer.Page)
+                cached = new CachedPage(pointer.Page, TryLoad(pointer, level, out string reason), reason);
+            if (cached.Bytes is null)
+                return (pointer.Page, cached.Reason);
+            fixed (byte* address = cached.Bytes)
             {
-                var page = new NodePage(at);
+                var page = new NodePage(address);
                 if (page.IsLeaf)
                 {
                     int index = page.LowerBound(key, file, out bool found);
@@ -151,9 +151,9 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
             reason = exception.Message;
             return null;
         }
-        fixed (byte* at = bytes)
+        fixed (byte* address = bytes)
         {
-            var page = new NodePage(at);
+            var page = new NodePage(address);
             reason = page.Validate(pointer.Page, bytes.Length) ?? "";
             if (reason.Length == 0 && level >= 0 && page.Level != level)
                 reason = $"page {pointer.Page} has tree level {page.Level}, but level {level} was expected";
@@ -183,24 +183,24 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
     }
 
     /// <summary>Records that a key's newest version was lost with a page. Consecutive keys from the same page are reported as one loss.</summary>
-    public void LoseKey(uint page, ReadOnlySpan<byte> key, string reason)
+    public void ReportLostKey(uint page, ReadOnlySpan<byte> key, string reason)
     {
         byte[] end = [.. key, 0];
         if (losses.Count > 0 && losses[^1] is { Part: StoreSalvagePart.Keys } last && last.Page == page)
             losses[^1] = last with { EndKey = end, Entries = last.Entries + 1 };
         else
-            Lose(StoreSalvagePart.Keys, page, 1, key.ToArray(), end, reason);
+            ReportLoss(StoreSalvagePart.Keys, page, 1, key.ToArray(), end, reason);
     }
 
-    private void Lose(StoreSalvagePart part, uint page, long entries, byte[] low, byte[] high, string reason)
+    private void ReportLoss(StoreSalvagePart part, uint page, long entries, byte[] low, byte[] high, string reason)
     {
         if (part == StoreSalvagePart.History)
         {
             // Trailing zeros in the low bound may be padding. If the high bound has a complete key, that key's earlier versions are in the lost
             // range.
             low = UserKey(low, out _).AsSpan().TrimEnd((byte)0).ToArray();
-            high = UserKey(high, out bool whole);
-            high = whole ? [.. high, 0] : high;
+            high = UserKey(high, out bool isComplete);
+            high = isComplete ? [.. high, 0] : high;
         }
         if (part == StoreSalvagePart.Changes)
             low = high = [];
@@ -208,34 +208,34 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
     }
 
     // Decodes the user key from a separator, which may be truncated anywhere. Also reports whether the user key is complete.
-    private static byte[] UserKey(ReadOnlySpan<byte> historyKey, out bool whole)
+    private static byte[] UserKey(ReadOnlySpan<byte> historyKey, out bool isComplete)
     {
         const int group = 8;
         var key = new List<byte>();
-        whole = false;
-        while (!whole && historyKey.Length > group)
+        isComplete = false;
+        while (!isComplete && historyKey.Length > group)
         {
             byte mark = historyKey[group];
-            whole = mark <= group;
+            isComplete = mark <= group;
             key.AddRange(historyKey[..Math.Min((int)mark, group)]);
             historyKey = historyKey[(group + 1)..];
         }
-        if (!whole)
+        if (!isComplete)
             key.AddRange(historyKey);
         return key.ToArray();
     }
 
     // Returns a key, or null if the overflow run of a long key is unreadable.
-    private byte[]? TryKey(NodePage page, int index, out string reason)
+    private byte[]? TryReadKey(NodePage page, int index, out string reason)
     {
         reason = "";
-        if (!page.IsLong(index))
+        if (!page.IsLongKey(index))
             return page.Key(index, file);
         if (TryReadRun(page.KeyRun(index), out reason) is not byte[] run)
             return null;
         var key = new byte[page.KeyLength(index)];
         page.Prefix.CopyTo(key);
-        page.Rest(index).CopyTo(key.AsSpan(page.PrefixLength));
+        page.Suffix(index).CopyTo(key.AsSpan(page.PrefixLength));
         run.CopyTo(key.AsSpan(key.Length - run.Length));
         return key;
     }

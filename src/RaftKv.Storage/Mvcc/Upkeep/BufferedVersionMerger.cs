@@ -11,81 +11,83 @@ namespace RaftKv.Storage.Mvcc;
 /// <remarks>
 /// <para>The round's position is not persisted, so it restarts when the store is opened. Once a full round has passed since a generation was closed,
 /// that generation has no waiting versions left.</para>
-/// <para>Keys move from the WaitingKeys tree to the EarlyWaitingKeys tree in the same way. WaitingKeys stays small, so checkpoints write little of
-/// it, and each page of EarlyWaitingKeys receives many keys at once.</para>
+/// <para>Keys move from the BufferedKeys tree to the OlderBufferedKeys tree in the same way. BufferedKeys stays small, so checkpoints write little of
+/// it, and each page of OlderBufferedKeys receives many keys at once.</para>
 /// </remarks>
-internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions waiting)
+internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions buffered)
 {
     // The average number of waiting versions per leaf. A leaf has twice as many when the round reaches it.
-    private const int WaitingPerLeaf = 3;
+    private const int BufferedPerLeaf = 3;
 
     // At most one in this many keys has a waiting version, because reading such a key costs an extra page.
-    private const int WaitingShareMax = 4;
+    private const int BufferedShareMax = 4;
 
-    private readonly List<Moved> _moved = [];
+    private readonly List<MovedEntry> _moved = [];
     private byte[] _bytes = [];
     private int _length;
-    private readonly Queue<Round> _complete = [];   // the round's state at each change of generation
+    private readonly Queue<Round> _generationStarts = [];   // the round's state at each change of generation
     private Round _round = new(0, [], -1, -1);
     private Round _next;                    // the round's state after the current slice commits
     private byte[] _position = [];          // where MoveNames continues
 
     // The location of a key in the buffer. The value to put follows the key.
-    private readonly record struct Moved(int Start, int KeyLength, int Length);
+    private readonly record struct MovedEntry(int Start, int KeyLength, int Length);
 
     // A round's number and position, the current generation, and the generation before which no version is waiting (-1 for none).
-    private readonly record struct Round(long Number, byte[] Position, long Generation, long Unused)
+    private readonly record struct Round(long Number, byte[] Position, long Generation, long UnusedBefore)
     {
         // Whether a full round has passed since the given state.
-        public bool IsOneFrom(in Round other) => Number > other.Number + 1
+        public bool IsFullRoundAfter(in Round other) => Number > other.Number + 1
             || (Number == other.Number + 1 && Position.AsSpan().SequenceCompareTo(other.Position) >= 0);
     }
 
     /// <summary>Whether too many versions are waiting, or their trees need cleaning up.</summary>
-    public bool IsDue(TreeState state) => MustSettle(state.Trees) || HasManyNames(state.Trees);
+    public bool IsDue(TreeState state) => MustMerge(state.Trees) || HasTooManyRecentKeys(state.Trees);
 
-    private bool MustSettle(TreeRoot[] trees)
+    private bool MustMerge(TreeRoot[] trees)
     {
         long count = BufferedVersion.Count(trees);
         if (count == 0)
             return trees[MvccTree.BufferedVersions].Count > 0;
         long keys = trees[MvccTree.Keys].Count;
-        long countMax = waiting.FitsMemory(keys) ? 0 : Math.Min(keys / WaitingShareMax, Math.Max(1, waiting.Leaves(keys)) * WaitingPerLeaf);
-        return count > countMax || _round.Unused >= 0;
+        long countMax = buffered.FitsMemory(keys)
+            ? 0
+            : Math.Min(keys / BufferedShareMax, Math.Max(1, buffered.EstimateLeaves(keys)) * BufferedPerLeaf);
+        return count > countMax || _round.UnusedBefore >= 0;
     }
 
     /// <summary>Runs one slice of at most the given number of versions.</summary>
     public void Step(TreeTransaction transaction, VersionReader versions, int versionsMax)
     {
         // Merge only if too many versions are waiting. Merging whenever keys move between the two lists would copy each leaf for one or two versions.
-        bool mustSettle = MustSettle(versions.Trees);
-        if (HasManyNames(versions.Trees))
-            MoveNames(transaction, versions, versionsMax);
+        bool mustMerge = MustMerge(versions.Trees);
+        if (HasTooManyRecentKeys(versions.Trees))
+            MoveRecentKeys(transaction, versions, versionsMax);
         ref long generation = ref versions.Marks[MvccMetaField.Generation];
-        if (!mustSettle)
+        if (!mustMerge)
             _next = _round;
-        else if (_round.Unused >= 0)
-            _next = DropGeneration(transaction, versions) ? _round : _round with { Unused = -1 };
+        else if (_round.UnusedBefore >= 0)
+            _next = DropGeneration(transaction, versions) ? _round : _round with { UnusedBefore = -1 };
         else if (BufferedVersion.Count(versions.Trees) == 0)
-            _next = _round with { Unused = ++generation };
+            _next = _round with { UnusedBefore = ++generation };
         else
-            _next = Settle(transaction, versions, versionsMax);
+            _next = Merge(transaction, versions, versionsMax);
         _next = _next with { Generation = generation };
     }
 
     /// <summary>Advances past the last slice, after it has been committed. An uncommitted slice is repeated.</summary>
-    public void GoOn()
+    public void Advance()
     {
         if (_next.Generation != _round.Generation)
-            _complete.Enqueue(_next);
+            _generationStarts.Enqueue(_next);
         _round = _next;
-        while (_complete.TryPeek(out Round then) && _round.IsOneFrom(then))
-            _round = _round with { Unused = Math.Max(_round.Unused, _complete.Dequeue().Generation) };
+        while (_generationStarts.TryPeek(out Round start) && _round.IsFullRoundAfter(start))
+            _round = _round with { UnusedBefore = Math.Max(_round.UnusedBefore, _generationStarts.Dequeue().Generation) };
     }
 
-    private bool HasManyNames(TreeRoot[] trees) => trees[MvccTree.WaitingKeys].Count > waiting.LateKeysMax;
+    private bool HasTooManyRecentKeys(TreeRoot[] trees) => trees[MvccTree.BufferedKeys].Count > buffered.RecentKeysMax;
 
-    private Round Settle(TreeTransaction transaction, VersionReader versions, int versionsMax)
+    private Round Merge(TreeTransaction transaction, VersionReader versions, int versionsMax)
     {
         var keys = new BufferedKeyCursor(versions);
         for (Begin(keys, versions, _round.Position); keys.IsValid && _moved.Count < versionsMax; keys.MoveNext())
@@ -96,17 +98,17 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions wa
         if (_moved.Count == 0)
             return _round with { Number = _round.Number + 1, Position = [] };
         Put(transaction, MvccTree.Keys);
-        waiting.NoteLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
-        byte[] end = End();
-        waiting.Forget(transaction, Key(_moved[0]), end);
+        buffered.SampleLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
+        byte[] end = EndKey();
+        buffered.RemoveKeys(transaction, Key(_moved[0]), end);
         transaction.EndChange();
         return _round with { Position = end };
     }
 
-    private void MoveNames(TreeTransaction transaction, VersionReader versions, int namesMax)
+    private void MoveRecentKeys(TreeTransaction transaction, VersionReader versions, int keysMax)
     {
-        var keys = new BufferedKeyCursor(versions, lateOnly: true);
-        for (Begin(keys, versions, _position); keys.IsValid && _moved.Count < namesMax; keys.MoveNext())
+        var keys = new BufferedKeyCursor(versions, recentOnly: true);
+        for (Begin(keys, versions, _position); keys.IsValid && _moved.Count < keysMax; keys.MoveNext())
         {
             versions.Reader.Pin();
             Add(keys.Key, keys.Generation);
@@ -114,9 +116,9 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions wa
         _position = [];
         if (_moved.Count == 0)
             return;
-        Put(transaction, MvccTree.EarlyWaitingKeys);
-        _position = End();
-        waiting.Forget(transaction, MvccTree.WaitingKeys, Key(_moved[0]), _position);
+        Put(transaction, MvccTree.OlderBufferedKeys);
+        _position = EndKey();
+        buffered.RemoveKeys(transaction, MvccTree.BufferedKeys, Key(_moved[0]), _position);
         transaction.EndChange();
     }
 
@@ -135,7 +137,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions wa
             Array.Resize(ref _bytes, Math.Max(_length + length, 2 * _bytes.Length));
         key.CopyTo(_bytes.AsSpan(_length));
         value.CopyTo(_bytes.AsSpan(_length + key.Length));
-        _moved.Add(new Moved(_length, key.Length, value.Length));
+        _moved.Add(new MovedEntry(_length, key.Length, value.Length));
         _length += length;
     }
 
@@ -143,17 +145,17 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions wa
     private void Put(TreeTransaction transaction, int tree)
     {
         transaction.BeginChange(usesReserve: false);
-        foreach (Moved moved in _moved)
+        foreach (MovedEntry moved in _moved)
         {
             transaction.Reader.Pin();
             store.Writer.Put(transaction, tree, Key(moved), _bytes.AsSpan(moved.Start + moved.KeyLength, moved.Length), isRun: false);
         }
     }
 
-    private ReadOnlySpan<byte> Key(Moved moved) => _bytes.AsSpan(moved.Start, moved.KeyLength);
+    private ReadOnlySpan<byte> Key(MovedEntry moved) => _bytes.AsSpan(moved.Start, moved.KeyLength);
 
     // The successor of the last key.
-    private byte[] End() => [.. Key(_moved[^1]), 0];
+    private byte[] EndKey() => [.. Key(_moved[^1]), 0];
 
     // Drops the oldest unused generation, or returns false if there is none. It drops only one, so that the writer is not blocked for long.
     private bool DropGeneration(TreeTransaction transaction, VersionReader versions)
@@ -161,7 +163,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions wa
         versions.Reader.Pin();
         var first = new TreeCursor(versions.Reader, versions.Trees[MvccTree.BufferedVersions].Root);
         uint generation = first.SeekFirst() ? BinaryPrimitives.ReadUInt32BigEndian(first.CopyKey()) : uint.MaxValue;
-        if (generation >= _round.Unused)
+        if (generation >= _round.UnusedBefore)
             return false;
         Span<byte> end = stackalloc byte[BufferedVersion.GenerationBytes];
         BinaryPrimitives.WriteUInt32BigEndian(end, generation + 1);

@@ -20,80 +20,83 @@ internal sealed class ChangeCompactor(VersionWriter writer)
     /// <summary>A slice ends early when its keys reach this total size.</summary>
     public const int KeyBytesMax = 1 << 20;
 
-    private readonly List<Left> _left = [];
+    private readonly List<RemovedChange> _withHistory = [];
     private byte[] _keys = [];
     private byte[] _key = [];
     private int _keysLength;
 
     // A removed change that has entries in the history tree.
-    private readonly record struct Left(int KeyAt, int KeyLength, long Revision, int Order, ChangeKind Kind, bool IsMilestone);
+    private readonly record struct RemovedChange(int KeyAt, int KeyLength, long Revision, int Order, ChangeKind Kind, bool IsMilestone);
 
     /// <summary>Runs one slice of about the given number of changes.</summary>
     public void Step(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         long[] marks = versions.Marks;
         long compacted = marks[MvccMetaField.CompactedRevision];
-        int left = changesMax - Cut(transaction, versions, changesMax);
-        if (left > 0 && _keysLength < KeyBytesMax && Strip(transaction, versions, left))
-            marks[MvccMetaField.SweptRevision] = marks[MvccMetaField.SweepTop] = compacted;
+        int remaining = changesMax - RemoveOldChanges(transaction, versions, changesMax);
+        if (remaining > 0 && _keysLength < KeyBytesMax && StripOldVersions(transaction, versions, remaining))
+            marks[MvccMetaField.SweptRevision] = marks[MvccMetaField.SweepTarget] = compacted;
     }
 
     // Removes changes before the compacted revision, oldest first. Returns how many it removed.
-    private int Cut(TreeTransaction transaction, VersionReader versions, int changesMax)
+    private int RemoveOldChanges(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         long compacted = versions.CompactedRevision;
         long swept = versions.Marks[MvccMetaField.SweptRevision];
-        _left.Clear();
+        _withHistory.Clear();
         _keysLength = 0;
         versions.Reader.Pin();
         var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
         int count = 0;
         int carried = 0;
-        bool any = revisions.SeekFirst();
-        if (any)
+        bool found = revisions.SeekFirst();
+        if (found)
         {
-            revisions.CopyKey(place);
-            if (compacted - HistoryKey.ReadSuffix(place).Revision > RevisionsBehindMax)
+            revisions.CopyKey(position);
+            if (compacted - HistoryKey.ReadSuffix(position).Revision > RevisionsBehindMax)
                 changesMax = (int)Math.Min(2L * changesMax, int.MaxValue);
         }
-        for (; any; any = revisions.MoveNext())
+        for (; found; found = revisions.MoveNext())
         {
             versions.Reader.Pin();
-            revisions.CopyKey(place);
-            (long revision, int order) = HistoryKey.ReadSuffix(place);
+            revisions.CopyKey(position);
+            (long revision, int order) = HistoryKey.ReadSuffix(position);
             if (revision >= compacted || count == changesMax || _keysLength >= KeyBytesMax)
                 break;
             RevisionEntry entry = RevisionEntry.Of(revisions);
             carried += entry.HasReplaced ? 1 : 0;
             // Format 2 keeps the change that created a live version, even after an earlier sweep removed the version that it replaced.
-            bool hasLeft = entry.IsCarrying ? entry.Kind == ChangeKind.Delete || entry.IsMilestone : revision >= swept;
-            if (hasLeft)
-                Keep(entry.CopyKey(versions.Reader, versions.Trees, ref _key), revision, order, entry);
+            bool hasHistory = entry.IsCarrying ? entry.Kind == ChangeKind.Delete || entry.IsMilestone : revision >= swept;
+            if (hasHistory)
+                AddRemoved(entry.CopyKey(versions.Reader, versions.Trees, ref _key), revision, order, entry);
             count++;
         }
         if (count == 0)
             return 0;
-        foreach (Left left in _left)
-            writer.ForgetOlder(transaction, _keys.AsSpan(left.KeyAt, left.KeyLength), (left.Revision, left.Order), left.Kind, left.IsMilestone);
-        writer.CutChanges(transaction, place, isOpen: !any);
-        versions.Marks[MvccMetaField.Carried] -= carried;
+        foreach (RemovedChange removed in _withHistory)
+        {
+            writer.RemoveOlder(
+                transaction, _keys.AsSpan(removed.KeyAt, removed.KeyLength), (removed.Revision, removed.Order), removed.Kind, removed.IsMilestone);
+        }
+        writer.RemoveChanges(transaction, position, isOpen: !found);
+        versions.Marks[MvccMetaField.CarriedVersions] -= carried;
         return count;
     }
 
     // Strips the older versions from the changes at the compacted revision. Returns true when all of them are done.
-    private bool Strip(TreeTransaction transaction, VersionReader versions, int changesMax)
+    private bool StripOldVersions(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         long[] marks = versions.Marks;
         long compacted = versions.CompactedRevision;
-        if (marks[MvccMetaField.SweepSeen] != compacted)
-            (marks[MvccMetaField.SweepSeen], marks[MvccMetaField.SweepSeenOrder]) = (compacted, 0);
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
+        if (marks[MvccMetaField.SweepCursor] != compacted)
+            (marks[MvccMetaField.SweepCursor], marks[MvccMetaField.SweepCursorOrder]) = (compacted, 0);
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
         for (int count = 0; count < changesMax; count++)
         {
-            HistoryKey.WriteSuffix(place, compacted, (int)marks[MvccMetaField.SweepSeenOrder]);
+            HistoryKey.WriteSuffix(position, compacted, (int)marks[MvccMetaField.SweepCursorOrder]);
             versions.Reader.Pin();
-            if (!TreeReader.TryGet(versions.Reader, versions.Trees[MvccTree.Revisions].Root, place, out ReadOnlySpan<byte> value, out bool isRun))
+            if (!TreeReader.TryGet(versions.Reader, versions.Trees[MvccTree.Revisions].Root, position, out ReadOnlySpan<byte> value, out bool isRun))
                 return true;
             RevisionEntry entry = RevisionEntry.Parse(value, isRun);
             bool strips = entry.HasReplaced && entry.Replaced.ModRevision < compacted;
@@ -101,24 +104,24 @@ internal sealed class ChangeCompactor(VersionWriter writer)
             ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader, versions.Trees, ref _key);
             if (strips)
             {
-                writer.StripChange(transaction, (kind, isMilestone), key, (compacted, (int)marks[MvccMetaField.SweepSeenOrder]));
-                marks[MvccMetaField.Carried]--;
+                writer.StripChange(transaction, (kind, isMilestone), key, (compacted, (int)marks[MvccMetaField.SweepCursorOrder]));
+                marks[MvccMetaField.CarriedVersions]--;
             }
             else if (!isCarrying)
             {
-                writer.ForgetOlder(transaction, key, (compacted, 0), ChangeKind.Put, isMilestone: false);
+                writer.RemoveOlder(transaction, key, (compacted, 0), ChangeKind.Put, isMilestone: false);
             }
-            marks[MvccMetaField.SweepSeenOrder]++;
+            marks[MvccMetaField.SweepCursorOrder]++;
         }
         return false;
     }
 
-    private void Keep(ReadOnlySpan<byte> key, long revision, int order, in RevisionEntry entry)
+    private void AddRemoved(ReadOnlySpan<byte> key, long revision, int order, in RevisionEntry entry)
     {
         if (_keysLength + key.Length > _keys.Length)
             Array.Resize(ref _keys, Math.Max(_keysLength + key.Length, 2 * _keys.Length));
         key.CopyTo(_keys.AsSpan(_keysLength));
-        _left.Add(new Left(_keysLength, key.Length, revision, order, entry.Kind, entry.IsMilestone));
+        _withHistory.Add(new RemovedChange(_keysLength, key.Length, revision, order, entry.Kind, entry.IsMilestone));
         _keysLength += key.Length;
     }
 }

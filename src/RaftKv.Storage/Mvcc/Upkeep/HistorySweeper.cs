@@ -14,106 +14,106 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 internal sealed class HistorySweeper(VersionWriter writer)
 {
-    private readonly List<Victims> _victims = [];
-    private readonly List<(long Revision, int Order)> _places = [];     // the versions to remove, newest first for each key
-    private readonly HashSet<(long Revision, int Order)> _known = [];
+    private readonly List<KeyRemoval> _removals = [];
+    private readonly List<(long Revision, int Order)> _positions = [];     // the versions to remove, newest first for each key
+    private readonly HashSet<(long Revision, int Order)> _collected = [];
     private byte[] _key = [];
     private byte[] _keys = new byte[4096];
     private int _keysLength;
-    private int _room;
+    private int _budget;
 
     /// <summary>Runs one slice. A sweep covers the compacted revision from when it began. Later compactions are left to the next sweep.</summary>
     public void Step(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
-        _victims.Clear();
-        _places.Clear();
-        _known.Clear();
+        _removals.Clear();
+        _positions.Clear();
+        _collected.Clear();
         _keysLength = 0;
-        Find(versions, changesMax);
-        foreach (Victims victims in _victims)
+        CollectRemovals(versions, changesMax);
+        foreach (KeyRemoval removal in _removals)
         {
-            writer.Forget(transaction, _keys.AsSpan(victims.KeyAt, victims.KeyLength),
-                CollectionsMarshal.AsSpan(_places).Slice(victims.First, victims.Count));
+            writer.RemoveVersions(transaction, _keys.AsSpan(removal.KeyAt, removal.KeyLength),
+                CollectionsMarshal.AsSpan(_positions).Slice(removal.First, removal.Count));
         }
     }
 
     // Continues backward through the changes and collects versions to remove, until the slice is full.
-    private void Find(VersionReader versions, int changesMax)
+    private void CollectRemovals(VersionReader versions, int changesMax)
     {
         long[] marks = versions.Marks;
-        if (marks[MvccMetaField.SweepTop] <= marks[MvccMetaField.SweptRevision])
+        if (marks[MvccMetaField.SweepTarget] <= marks[MvccMetaField.SweptRevision])
             Begin(marks);
         versions.Reader.Pin();
         var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
         var history = new TreeCursor(versions.Reader, versions.Trees[MvccTree.History].Root);
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        (long before, int last) = Before(marks[MvccMetaField.SweepSeen], (int)marks[MvccMetaField.SweepSeenOrder]);
-        HistoryKey.WriteSuffix(place, before, last);
-        _room = changesMax;
-        for (bool any = revisions.SeekAtMost(place); any; any = revisions.MovePrevious())
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        (long before, int last) = PreviousPosition(marks[MvccMetaField.SweepCursor], (int)marks[MvccMetaField.SweepCursorOrder]);
+        HistoryKey.WriteSuffix(position, before, last);
+        _budget = changesMax;
+        for (bool hasEntry = revisions.SeekAtMost(position); hasEntry; hasEntry = revisions.MovePrevious())
         {
             if (_keysLength >= ChangeCompactor.KeyBytesMax)
                 return;
             versions.Reader.Pin();
-            revisions.CopyKey(place);
-            (long revision, int order) = HistoryKey.ReadSuffix(place);
+            revisions.CopyKey(position);
+            (long revision, int order) = HistoryKey.ReadSuffix(position);
             if (revision < marks[MvccMetaField.SweptRevision])
                 break;
-            if (--_room < 0 || (!_known.Contains((revision, order)) && !TryTake(revisions, history, versions, revision, order)))
+            if (--_budget < 0 || (!_collected.Contains((revision, order)) && !TryCollect(revisions, history, versions, revision, order)))
                 return;
-            marks[MvccMetaField.SweepSeen] = revision;
-            marks[MvccMetaField.SweepSeenOrder] = order;
+            marks[MvccMetaField.SweepCursor] = revision;
+            marks[MvccMetaField.SweepCursorOrder] = order;
         }
-        marks[MvccMetaField.SweptRevision] = marks[MvccMetaField.SweepTop];
+        marks[MvccMetaField.SweptRevision] = marks[MvccMetaField.SweepTarget];
     }
 
     private static void Begin(long[] marks)
     {
-        marks[MvccMetaField.SweepTop] = marks[MvccMetaField.CompactedRevision];
-        marks[MvccMetaField.SweepSeen] = marks[MvccMetaField.CompactedRevision] + 1;
-        marks[MvccMetaField.SweepSeenOrder] = 0;
+        marks[MvccMetaField.SweepTarget] = marks[MvccMetaField.CompactedRevision];
+        marks[MvccMetaField.SweepCursor] = marks[MvccMetaField.CompactedRevision] + 1;
+        marks[MvccMetaField.SweepCursorOrder] = 0;
     }
 
     // Collects the versions before a change, and its tombstone if that can be removed. Returns false if they do not all fit in the slice; one version
     // always fits. The tombstone is removed last, or the deleted version would reappear.
-    private bool TryTake(TreeCursor revisions, TreeCursor history, VersionReader versions, long revision, int order)
+    private bool TryCollect(TreeCursor revisions, TreeCursor history, VersionReader versions, long revision, int order)
     {
-        bool spares = revision == versions.Marks[MvccMetaField.SweepTop];
-        bool goes = !spares && RevisionEntry.Of(revisions).Kind == ChangeKind.Delete;
-        (int At, int Length) key = Keep(RevisionEntry.Of(revisions).CopyKey(versions.Reader, versions.Trees, ref _key));
-        int first = _places.Count;
-        bool all = TryTakeOlder(history, key, Before(revision, spares ? 0 : order));
-        if (all && goes && _known.Add((revision, order)))
-            _places.Insert(first, (revision, order));
-        if (_places.Count > first)
-            _victims.Add(new Victims(key.At, key.Length, first, _places.Count - first));
-        return all;
+        bool isAtTarget = revision == versions.Marks[MvccMetaField.SweepTarget];
+        bool removesTombstone = !isAtTarget && RevisionEntry.Of(revisions).Kind == ChangeKind.Delete;
+        (int At, int Length) key = BufferKey(RevisionEntry.Of(revisions).CopyKey(versions.Reader, versions.Trees, ref _key));
+        int first = _positions.Count;
+        bool isComplete = TryCollectOlder(history, key, PreviousPosition(revision, isAtTarget ? 0 : order));
+        if (isComplete && removesTombstone && _collected.Add((revision, order)))
+            _positions.Insert(first, (revision, order));
+        if (_positions.Count > first)
+            _removals.Add(new KeyRemoval(key.At, key.Length, first, _positions.Count - first));
+        return isComplete;
     }
 
-    private bool TryTakeOlder(TreeCursor history, (int At, int Length) key, (long Revision, int Order) last)
+    private bool TryCollectOlder(TreeCursor history, (int At, int Length) key, (long Revision, int Order) last)
     {
-        ReadOnlySpan<byte> wanted = _keys.AsSpan(key.At, key.Length);
-        Span<byte> found = stackalloc byte[HistoryKey.Length(wanted.Length)];
-        int first = _places.Count;
-        bool any = VersionReader.SeekHistory(history, wanted, last.Revision, last.Order, exact: false);
-        for (; any; any = history.MovePrevious() && IsOf(history, wanted, found))
+        ReadOnlySpan<byte> userKey = _keys.AsSpan(key.At, key.Length);
+        Span<byte> found = stackalloc byte[HistoryKey.Length(userKey.Length)];
+        int first = _positions.Count;
+        bool hasEntry = VersionReader.SeekHistory(history, userKey, last.Revision, last.Order, exact: false);
+        for (; hasEntry; hasEntry = history.MovePrevious() && IsEntryOfKey(history, userKey, found))
         {
-            if (_room <= 0 && _places.Count > first)
+            if (_budget <= 0 && _positions.Count > first)
                 return false;
             history.CopyKey(found);
-            (long Revision, int Order) place = HistoryKey.ReadSuffix(found[^HistoryKey.SuffixBytes..]);
-            if (!_known.Add(place))
+            (long Revision, int Order) position = HistoryKey.ReadSuffix(found[^HistoryKey.SuffixBytes..]);
+            if (!_collected.Add(position))
                 return true;    // all older versions are already collected too
-            _places.Add(place);
-            _room--;
+            _positions.Add(position);
+            _budget--;
         }
         return true;
     }
 
-    private static (long Revision, int Order) Before(long revision, int order)
+    private static (long Revision, int Order) PreviousPosition(long revision, int order)
         => order > 0 ? (revision, order - 1) : (revision - 1, int.MaxValue);
 
-    private (int At, int Length) Keep(ReadOnlySpan<byte> key)
+    private (int At, int Length) BufferKey(ReadOnlySpan<byte> key)
     {
         int start = _keysLength;
         _keysLength += key.Length;
@@ -123,7 +123,7 @@ internal sealed class HistorySweeper(VersionWriter writer)
         return (start, key.Length);
     }
 
-    private static bool IsOf(TreeCursor history, ReadOnlySpan<byte> key, Span<byte> buffer)
+    private static bool IsEntryOfKey(TreeCursor history, ReadOnlySpan<byte> key, Span<byte> buffer)
     {
         if (history.KeyLength != buffer.Length)
             return false;
@@ -134,5 +134,5 @@ internal sealed class HistorySweeper(VersionWriter writer)
     }
 
     // Adjacent history entries of one key: the key's location in the buffer, and its range in the list of positions.
-    private readonly record struct Victims(int KeyAt, int KeyLength, int First, int Count);
+    private readonly record struct KeyRemoval(int KeyAt, int KeyLength, int First, int Count);
 }

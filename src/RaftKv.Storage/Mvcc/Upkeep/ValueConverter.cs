@@ -13,7 +13,7 @@ internal sealed class ValueConverter(TreeStore store)
     // Skipping this many entries takes about as long as converting one page.
     private const int EntriesPerPage = 32;
 
-    private readonly List<(byte[] Key, ValueReference Value)> _found = [];
+    private readonly List<(byte[] Key, ValueReference Value)> _candidates = [];
     private (int Tree, byte[] Key) _position = (0, []);
     private (int Tree, byte[] Key) _next = (0, []);
 
@@ -25,15 +25,15 @@ internal sealed class ValueConverter(TreeStore store)
         transaction.BeginChange(usesReserve: false);
         _next = Find(transaction, (long)pagesMax * EntriesPerPage) is { } key ? (_position.Tree, key) : (_position.Tree + 1, []);
         byte[] buffer = [];
-        foreach ((byte[] found, ValueReference value) in _found)
+        foreach ((byte[] candidateKey, ValueReference value) in _candidates)
         {
             Span<byte> bytes = Scratch.Reserve(ref buffer, value.Length).AsSpan(0, value.Length);
             store.File.ReadRun(value.Run, bytes);
             if (!store.Writer.Values.TryPack(transaction, bytes, out ValueReference packed))
                 continue;
             transaction.Reader.Pin();
-            NodePage leaf = store.Writer.FindLeaf(transaction, _position.Tree, found);
-            leaf.SetReference(leaf.LowerBound(found, store.File, out _), packed);
+            NodePage leaf = store.Writer.FindLeaf(transaction, _position.Tree, candidateKey);
+            leaf.SetReference(leaf.LowerBound(candidateKey, store.File, out _), packed);
             transaction.FreeValue(value);
         }
         if (_next.Tree == MetaPage.TreeCount)
@@ -47,7 +47,7 @@ internal sealed class ValueConverter(TreeStore store)
     // Collects the next candidates. Returns the key to continue at, or null at the end of the tree.
     private byte[]? Find(TreeTransaction transaction, long entriesLeft)
     {
-        _found.Clear();
+        _candidates.Clear();
         var cursor = new TreeCursor(transaction.Reader, transaction.Trees[_position.Tree].Root);
         for (bool more = cursor.SeekAtLeast(_position.Key); more; more = cursor.MoveNext())
         {
@@ -55,7 +55,7 @@ internal sealed class ValueConverter(TreeStore store)
                 return cursor.CopyKey();
             if (!cursor.IsRun || ValueReference.FromEnd(cursor.Value) is not { IsPlainRun: true, Length: <= ValueReference.CompressedBytesMax } value)
                 continue;
-            _found.Add((cursor.CopyKey(), value));
+            _candidates.Add((cursor.CopyKey(), value));
             entriesLeft -= value.Run.PageCount(store.PageSizeBytes) * EntriesPerPage;
         }
         return null;

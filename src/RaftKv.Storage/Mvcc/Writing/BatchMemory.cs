@@ -8,33 +8,33 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 internal sealed class BatchMemory
 {
-    private const int KeptBytesMax = 1 << 20;
+    private const int SmallBytesMax = 1 << 20;
 
     private readonly WeakReference<byte[]?> _large = new(null);
-    private byte[] _kept = [];
+    private byte[] _small = [];
 
     public byte[] Bytes { get; private set; } = [];
 
     /// <summary>Returns space after the used bytes, and preserves those bytes if the buffer grows.</summary>
-    public Span<byte> Reserve(int used, int more)
+    public Span<byte> Reserve(int used, int extraBytes)
     {
-        if (used + more > Bytes.Length)
-            Grow(used, used + more);
-        return Bytes.AsSpan(used, more);
+        if (used + extraBytes > Bytes.Length)
+            Grow(used, used + extraBytes);
+        return Bytes.AsSpan(used, extraBytes);
     }
 
     /// <summary>Ends the batch. Its bytes must not be read afterwards.</summary>
-    public void Release() => Bytes = _kept;
+    public void Release() => Bytes = _small;
 
     private void Grow(int used, int length)
     {
-        if (length <= KeptBytesMax || !_large.TryGetTarget(out byte[]? grown) || grown.Length < length)
+        if (length <= SmallBytesMax || !_large.TryGetTarget(out byte[]? grown) || grown.Length < length)
             grown = GC.AllocateUninitializedArray<byte>((int)BitOperations.RoundUpToPowerOf2((uint)length));
         Bytes.AsSpan(0, used).CopyTo(grown);
         Bytes = grown;
-        if (grown.Length > KeptBytesMax)
+        if (grown.Length > SmallBytesMax)
             _large.SetTarget(grown);
         else
-            _kept = grown;
+            _small = grown;
     }
 }

@@ -25,25 +25,25 @@ internal sealed class BufferedVersions(TreeStore store, MvccOptions options)
 
     private const double EntriesSmoothing = 1.0 / 64;
 
-    // The cache size required per entry of the WaitingKeys tree. An entry takes about 40 bytes, and every checkpoint writes the whole tree.
-    private const int CacheBytesPerLateKey = 384;
+    // The cache size required per entry of the BufferedKeys tree. An entry takes about 40 bytes, and every checkpoint writes the whole tree.
+    private const int CacheBytesPerRecentKey = 384;
 
     private readonly long _leafBytesMax = options.SettledBytesMax ?? options.DirtyBytesMax;
     private double _entriesPerLeaf;
-    private long _began;                // the transaction that began the current generation
+    private long _generationStart;                // the transaction that began the current generation
     private long _bytes = long.MaxValue;    // the current generation's size; starts full, so that the previous run's generation is closed
 
-    /// <summary>The most entries in <see cref="MvccTree.WaitingKeys"/>. Its pages change constantly, so they must stay in memory.</summary>
-    public long LateKeysMax { get; set; } = options.CacheBytes / CacheBytesPerLateKey;
+    /// <summary>The most entries in <see cref="MvccTree.BufferedKeys"/>. Its pages change constantly, so they must stay in memory.</summary>
+    public long RecentKeysMax { get; set; } = options.CacheBytes / CacheBytesPerRecentKey;
 
     /// <summary>Estimates the number of leaves for a number of keys. Returns 0 until a leaf has been sampled.</summary>
-    public long Leaves(long keys) => _entriesPerLeaf == 0 ? 0 : (long)(keys / _entriesPerLeaf);
+    public long EstimateLeaves(long keys) => _entriesPerLeaf == 0 ? 0 : (long)(keys / _entriesPerLeaf);
 
     /// <summary>Whether all leaves fit in memory, so that no version needs to wait.</summary>
-    public bool FitsMemory(long keys) => _entriesPerLeaf > 0 && Leaves(keys) * store.PageSizeBytes <= _leafBytesMax;
+    public bool FitsMemory(long keys) => _entriesPerLeaf > 0 && EstimateLeaves(keys) * store.PageSizeBytes <= _leafBytesMax;
 
     /// <summary>Adds a sample to the moving average of entries per leaf.</summary>
-    public void NoteLeaf(int entries) => _entriesPerLeaf += _entriesPerLeaf == 0 ? entries : (entries - _entriesPerLeaf) * EntriesSmoothing;
+    public void SampleLeaf(int entries) => _entriesPerLeaf += _entriesPerLeaf == 0 ? entries : (entries - _entriesPerLeaf) * EntriesSmoothing;
 
     /// <summary>
     /// Whether to buffer a new inline version instead of writing it to its leaf. It is not buffered if the next checkpoint will write the leaf
@@ -52,45 +52,45 @@ internal sealed class BufferedVersions(TreeStore store, MvccOptions options)
     /// <param name="transaction">The transaction, within a change.</param>
     /// <param name="key">A key that has no waiting version.</param>
     /// <param name="replaced">The key's version in the leaf.</param>
-    public bool MayTake(TreeTransaction transaction, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> replaced)
+    public bool ShouldBuffer(TreeTransaction transaction, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> replaced)
     {
         replaced = default;
         TreeRoot keys = transaction.Trees[MvccTree.Keys];
-        if (MetaPage.VersionOf(transaction.Marks) < StoreFormat.Waiting || keys.Root.IsNone || FitsMemory(keys.Count)
+        if (MetaPage.VersionOf(transaction.Marks) < StoreFormat.Buffered || keys.Root.IsNone || FitsMemory(keys.Count)
             || HistoryKey.Length(key.Length) > Math.Min(KeyBytesMax, TreeLimits.InlineKeyBytesMax(store.PageSizeBytes)))
             return false;
-        NodePage leaf = TreeReader.Leaf(transaction.Reader, keys.Root, key);
-        NoteLeaf(leaf.Count);
+        NodePage leaf = TreeReader.FindLeaf(transaction.Reader, keys.Root, key);
+        SampleLeaf(leaf.Count);
         if (leaf.Transaction > store.Pages.FrozenTransaction || FitsMemory(keys.Count))
             return false;
         int index = leaf.LowerBound(key, store.File, out bool found);
         if (!found || (leaf.ValueInfo(index) & NodePage.RunFlag) != 0)
             return false;
         replaced = leaf.Value(index);
-        transaction.NotePageRead();
+        transaction.CountPageRead();
         return true;
     }
 
     /// <summary>Stores a key's newest version as a waiting version.</summary>
     public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> version)
     {
-        Span<byte> place = stackalloc byte[BufferedVersion.GenerationBytes + key.Length];
-        BinaryPrimitives.WriteUInt32BigEndian(place, Generation(transaction));
-        key.CopyTo(place[BufferedVersion.GenerationBytes..]);
-        store.Writer.Put(transaction, MvccTree.BufferedVersions, place, version, isRun: false);
-        store.Writer.Put(transaction, MvccTree.WaitingKeys, key, place[..BufferedVersion.GenerationBytes], isRun: false);
-        _bytes += place.Length + version.Length;
+        Span<byte> treeKey = stackalloc byte[BufferedVersion.GenerationBytes + key.Length];
+        BinaryPrimitives.WriteUInt32BigEndian(treeKey, Generation(transaction));
+        key.CopyTo(treeKey[BufferedVersion.GenerationBytes..]);
+        store.Writer.Put(transaction, MvccTree.BufferedVersions, treeKey, version, isRun: false);
+        store.Writer.Put(transaction, MvccTree.BufferedKeys, key, treeKey[..BufferedVersion.GenerationBytes], isRun: false);
+        _bytes += treeKey.Length + version.Length;
     }
 
     /// <summary>Removes a range of keys from the lists of waiting keys, because their versions were merged or the keys are being deleted.</summary>
-    public void Forget(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    public void RemoveKeys(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
-        Forget(transaction, MvccTree.WaitingKeys, from, to);
-        Forget(transaction, MvccTree.EarlyWaitingKeys, from, to);
+        RemoveKeys(transaction, MvccTree.BufferedKeys, from, to);
+        RemoveKeys(transaction, MvccTree.OlderBufferedKeys, from, to);
     }
 
     /// <summary>Removes a range of keys from one of the two lists of waiting keys.</summary>
-    public void Forget(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    public void RemoveKeys(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         PagePointer root = transaction.Trees[tree].Root;
         // Check first, because even an empty delete copies pages.
@@ -103,10 +103,10 @@ internal sealed class BufferedVersions(TreeStore store, MvccOptions options)
     private uint Generation(TreeTransaction transaction)
     {
         ref long generation = ref transaction.Marks[MvccMetaField.Generation];
-        if (store.Pages.FrozenTransaction >= _began && _bytes >= options.CacheBytes / GenerationShareMin)
+        if (store.Pages.FrozenTransaction >= _generationStart && _bytes >= options.CacheBytes / GenerationShareMin)
         {
             generation++;
-            _began = transaction.Number;
+            _generationStart = transaction.Number;
             _bytes = 0;
         }
         return (uint)generation;

@@ -26,23 +26,24 @@ internal sealed class PendingChanges(TreeStore store)
 
     /// <summary>Adds a change that stores the version that it replaced. <see cref="RevisionEntry.CanCarry"/> must be true for it.</summary>
     /// <inheritdoc cref="RevisionEntry.PutCarrying"/>
-    public void Add(TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key, (long Revision, int Order) place,
+    public void Add(
+        TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key, (long Revision, int Order) position,
         ReadOnlySpan<byte> replaced, bool isRun)
     {
         int bytesMax = HistoryKey.SuffixBytes + RevisionEntry.HeadBytesMax + key.Length + replaced.Length;
         if (_count == ChangesMax || _length + bytesMax > BytesMax)
-            Put(transaction);
+            Flush(transaction);
         if (_length + bytesMax > _bytes.Length)
             Array.Resize(ref _bytes, Math.Max(_length + bytesMax, 2 * _bytes.Length));
         Span<byte> bytes = _bytes.AsSpan(_length);
-        HistoryKey.WriteSuffix(bytes, place.Revision, place.Order);
+        HistoryKey.WriteSuffix(bytes, position.Revision, position.Order);
         int length = RevisionEntry.WriteCarrying(bytes[HistoryKey.SuffixBytes..], change, key, replaced);
         _changes[_count++] = new Change(_length, length, isRun);
         _length += HistoryKey.SuffixBytes + length;
     }
 
     /// <summary>Writes the buffered changes to the revisions tree.</summary>
-    public unsafe void Put(TreeTransaction transaction)
+    public unsafe void Flush(TreeTransaction transaction)
     {
         if (_count == 0)
             return;

@@ -10,15 +10,15 @@ internal sealed class PutBuffer
 {
     private const int PutBytesMax = 64 << 10;
     private const int BytesMax = 8 << 20;
-    private const int BytesKept = 1 << 20;
+    private const int RetainedBytesMax = 1 << 20;
 
-    private readonly Comparison<Place> _order;
+    private readonly Comparison<SortEntry> _order;
     private readonly BatchMemory _memory = new();
     private PendingPut[] _puts = new PendingPut[16];
-    private Place[] _places = [];
+    private SortEntry[] _sortEntries = [];
     private int _length;
-    private int _shared;       // the length of the prefix that all keys share
-    private bool _ascends;     // whether the puts arrived in key order
+    private int _prefixLength;       // the length of the prefix that all keys share
+    private bool _isSorted;     // whether the puts arrived in key order
 
     public PutBuffer() => _order = Compare;
 
@@ -31,11 +31,11 @@ internal sealed class PutBuffer
     public ReadOnlySpan<byte> Value(in PendingPut put) => _memory.Bytes.AsSpan(put.Start + put.KeyLength, put.ValueLength);
 
     /// <summary>Whether a put is small enough to buffer.</summary>
-    public static bool MayWait(int keyLength, int valueLength) => (long)keyLength + valueLength <= PutBytesMax;
+    public static bool CanBuffer(int keyLength, int valueLength) => (long)keyLength + valueLength <= PutBytesMax;
 
     /// <summary>Whether the buffer has room for another put.</summary>
     public bool HasRoom(int keyLength, int valueLength)
-        => MayWait(keyLength, valueLength) && _length + keyLength + valueLength <= BytesMax;
+        => CanBuffer(keyLength, valueLength) && _length + keyLength + valueLength <= BytesMax;
 
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long revision, int order, in VersionOrigin origin = default)
     {
@@ -46,14 +46,14 @@ internal sealed class PutBuffer
         value.CopyTo(bytes[key.Length..]);
         if (Count == 0)
         {
-            _shared = key.Length;
-            _ascends = true;
+            _prefixLength = key.Length;
+            _isSorted = true;
         }
         else
         {
-            ReadOnlySpan<byte> before = Key(_puts[Count - 1]);
-            _ascends = _ascends && before.SequenceCompareTo(key) <= 0;
-            _shared = Math.Min(_shared, before.CommonPrefixLength(key));
+            ReadOnlySpan<byte> previousKey = Key(_puts[Count - 1]);
+            _isSorted = _isSorted && previousKey.SequenceCompareTo(key) <= 0;
+            _prefixLength = Math.Min(_prefixLength, previousKey.CommonPrefixLength(key));
         }
         _puts[Count++] = new PendingPut(_length, key.Length, value.Length, lease, revision, order, origin);
         _length += bytes.Length;
@@ -62,26 +62,26 @@ internal sealed class PutBuffer
     /// <summary>
     /// Returns the puts' indexes in key order. Puts to the same key stay in arrival order. The result is valid until the buffer changes.
     /// </summary>
-    public ReadOnlySpan<Place> Sort()
+    public ReadOnlySpan<SortEntry> Sort()
     {
-        if (_places.Length < Count)
-            _places = new Place[_puts.Length];
+        if (_sortEntries.Length < Count)
+            _sortEntries = new SortEntry[_puts.Length];
         for (int i = 0; i < Count; i++)
-            _places[i] = new Place(_ascends ? 0 : Head(Key(_puts[i])[_shared..]), i);
-        Span<Place> places = _places.AsSpan(0, Count);
-        if (_ascends)
-            return places;
-        places.Sort();
+            _sortEntries[i] = new SortEntry(_isSorted ? 0 : Head(Key(_puts[i])[_prefixLength..]), i);
+        Span<SortEntry> entries = _sortEntries.AsSpan(0, Count);
+        if (_isSorted)
+            return entries;
+        entries.Sort();
         // Puts with equal heads (see Head) usually have the same key, and are then already in order.
-        for (int start = 0, end; start < places.Length; start = end)
+        for (int start = 0, end; start < entries.Length; start = end)
         {
             bool isInOrder = true;
-            for (end = start + 1; end < places.Length && places[end].Head == places[start].Head; end++)
-                isInOrder = isInOrder && Compare(places[end - 1], places[end]) < 0;
+            for (end = start + 1; end < entries.Length && entries[end].Head == entries[start].Head; end++)
+                isInOrder = isInOrder && Compare(entries[end - 1], entries[end]) < 0;
             if (!isInOrder)
-                places[start..end].Sort(_order);
+                entries[start..end].Sort(_order);
         }
-        return places;
+        return entries;
     }
 
     /// <summary>Discards all puts, and releases the memory that only a very large batch needs.</summary>
@@ -90,10 +90,10 @@ internal sealed class PutBuffer
         Count = 0;
         _length = 0;
         _memory.Release();
-        if (_puts.Length * PendingPut.Bytes > BytesKept)
+        if (_puts.Length * PendingPut.Bytes > RetainedBytesMax)
         {
             _puts = new PendingPut[16];
-            _places = [];
+            _sortEntries = [];
         }
     }
 
@@ -108,7 +108,7 @@ internal sealed class PutBuffer
         return head;
     }
 
-    private int Compare(Place left, Place right)
+    private int Compare(SortEntry left, SortEntry right)
     {
         int order = Key(_puts[left.Index]).SequenceCompareTo(Key(_puts[right.Index]));
         return order != 0 ? order : left.Index - right.Index;
@@ -117,8 +117,8 @@ internal sealed class PutBuffer
     /// <summary>A put's entry in the sort.</summary>
     /// <param name="Head">The key's first bytes after the shared prefix, as a sortable number.</param>
     /// <param name="Index">Its index.</param>
-    public readonly record struct Place(ulong Head, int Index) : IComparable<Place>
+    public readonly record struct SortEntry(ulong Head, int Index) : IComparable<SortEntry>
     {
-        public int CompareTo(Place other) => Head == other.Head ? Index - other.Index : Head < other.Head ? -1 : 1;
+        public int CompareTo(SortEntry other) => Head == other.Head ? Index - other.Index : Head < other.Head ? -1 : 1;
     }
 }

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Mvcc;
 /// in the revisions tree, or in the history tree. Tombstones are in the history tree. Each live key with a lease has an entry in the leases tree. In
 /// format 2, changes carry no versions, and every retained version has an entry in the revisions tree.
 /// </remarks>
-internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
+internal sealed class VersionWriter(TreeStore store, BufferedVersions buffered)
 {
     // Uninitialized, because these buffers are always written before they are read.
     private readonly byte[] _record = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
@@ -40,7 +40,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
     public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long revision, int order,
         in VersionOrigin origin = default)
     {
-        if (PutBuffer.MayWait(key.Length, value.Length))
+        if (PutBuffer.CanBuffer(key.Length, value.Length))
         {
             Puts.Add(key, value, lease, revision, order, origin);
             return;
@@ -49,7 +49,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
         bool isMilestone = PutVersion(transaction, 0, key, value, (lease, revision, order), origin);
         _changes.Clear();
         PutRevision(transaction, 0, key, value.Length, (revision, order), isMilestone);
-        _changes.Put(transaction);
+        _changes.Flush(transaction);
     }
 
     /// <summary>
@@ -61,10 +61,10 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
         if (Puts.Count == 0)
             return;
         _replaced.Begin(Puts.Count);
-        foreach (PutBuffer.Place place in Puts.Sort())
+        foreach (PutBuffer.SortEntry sorted in Puts.Sort())
         {
-            ref PendingPut put = ref Puts[place.Index];
-            bool isMilestone = PutVersion(transaction, place.Index, Puts.Key(put), Puts.Value(put), (put.Lease, put.Revision, put.Order),
+            ref PendingPut put = ref Puts[sorted.Index];
+            bool isMilestone = PutVersion(transaction, sorted.Index, Puts.Key(put), Puts.Value(put), (put.Lease, put.Revision, put.Order),
                 put.Origin);
             put = put with { IsMilestone = isMilestone };
         }
@@ -74,25 +74,25 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
             ref PendingPut put = ref Puts[i];
             PutRevision(transaction, i, Puts.Key(put), put.ValueLength, (put.Revision, put.Order), put.IsMilestone);
         }
-        _changes.Put(transaction);
+        _changes.Flush(transaction);
         _replaced.End();
         Puts.Clear();
     }
 
-    private void PutRevision(TreeTransaction transaction, int put, ReadOnlySpan<byte> key, int valueLength, (long Revision, int Order) place,
+    private void PutRevision(TreeTransaction transaction, int put, ReadOnlySpan<byte> key, int valueLength, (long Revision, int Order) position,
         bool isMilestone)
     {
         ReadOnlySpan<byte> replaced = _replaced[put];
-        if (Carries(transaction) && !_replaced.IsInHistory(put) && CanCarry(key, replaced.Length))
+        if (IsCarryingFormat(transaction) && !_replaced.IsInHistory(put) && CanCarry(key, replaced.Length))
         {
-            _changes.Add(transaction, (ChangeKind.Put, isMilestone), key, place, replaced, _replaced.IsRun(put));
-            transaction.Marks[MvccMetaField.Carried] += replaced.IsEmpty ? 0 : 1;
+            _changes.Add(transaction, (ChangeKind.Put, isMilestone), key, position, replaced, _replaced.IsRun(put));
+            transaction.Marks[MvccMetaField.CarriedVersions] += replaced.IsEmpty ? 0 : 1;
         }
         else
         {
-            _changes.Put(transaction);
+            _changes.Flush(transaction);
             transaction.BeginChange(usesReserve: false);
-            RevisionEntry.Put(store, transaction, ChangeKind.Put, key, place.Revision, place.Order);
+            RevisionEntry.Put(store, transaction, ChangeKind.Put, key, position.Revision, position.Order);
             transaction.EndChange();
         }
         // Count the replaced version too, because it is written again, which takes as long as a put.
@@ -101,55 +101,55 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
 
     // Writes a key's new version. Returns true if that version is a milestone.
     private bool PutVersion(TreeTransaction transaction, int put, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
-        (long Lease, long Revision, int Order) what, in VersionOrigin origin)
+        (long Lease, long Revision, int Order) metadata, in VersionOrigin origin)
     {
         transaction.BeginChange(usesReserve: false);
         // An inline value must also fit in a cell of the history tree, where it may move when it is superseded.
-        int room = Math.Min(TreeLimits.InlineValueBytesMax(store.PageSizeBytes, key.Length),
+        int capacity = Math.Min(TreeLimits.InlineValueBytesMax(store.PageSizeBytes, key.Length),
             TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKey.Length(key.Length)));
-        bool isRun = VersionRecord.HeaderBytesMax + value.Length > room;
-        ValueReference outside = isRun ? store.Writer.WriteValue(transaction, value) : default;
-        bool waits = Find(transaction, key, mayWait: !isRun, out bool exists, out VersionRecord old);
+        bool isRun = VersionRecord.HeaderBytesMax + value.Length > capacity;
+        ValueReference reference = isRun ? store.Writer.WriteValue(transaction, value) : default;
+        bool buffers = Find(transaction, key, mayBuffer: !isRun, out bool exists, out VersionRecord old);
         var record = new VersionRecord
         {
-            ModRevision = what.Revision,
-            Order = what.Order,
-            CreateRevision = exists ? old.CreateRevision : origin.CreateRevision != 0 ? origin.CreateRevision : what.Revision,
+            ModRevision = metadata.Revision,
+            Order = metadata.Order,
+            CreateRevision = exists ? old.CreateRevision : origin.CreateRevision != 0 ? origin.CreateRevision : metadata.Revision,
             Version = (exists ? old.Version : origin.VersionsBefore) + 1,
-            Lease = what.Lease,
+            Lease = metadata.Lease,
         };
-        int length = WriteRecord(record, value, isRun, outside);
-        if (waits)
-            waiting.Put(transaction, key, _record.AsSpan(0, length));
+        int length = WriteRecord(record, value, isRun, reference);
+        if (buffers)
+            buffered.Put(transaction, key, _record.AsSpan(0, length));
         else
             store.Writer.PutFound(key, _record.AsSpan(0, length), isRun);
         if (exists)
             Supersede(transaction, put, key, old);
-        bool isMilestone = record.Version % VersionFinder.MilestoneDistance == 0 && _replaced.IsHere(put);
+        bool isMilestone = record.Version % VersionFinder.MilestoneDistance == 0 && _replaced.IsBuffered(put);
         if (isMilestone)
-            PutHistory(transaction, key, what.Revision, what.Order, length: 0, isRun: false);
-        if (what.Lease != 0)
-            store.Writer.Put(transaction, MvccTree.Leases, LeaseKey(what.Lease, key), default, isRun: false);
+            PutHistory(transaction, key, metadata.Revision, metadata.Order, length: 0, isRun: false);
+        if (metadata.Lease != 0)
+            store.Writer.Put(transaction, MvccTree.Leases, LeaseKey(metadata.Lease, key), default, isRun: false);
         transaction.EndChange();
         return isMilestone;
     }
 
     // Finds a key's newest version. Returns true if the new version should wait outside the leaf. Otherwise it makes the leaf writable for the put.
-    private bool Find(TreeTransaction transaction, ReadOnlySpan<byte> key, bool mayWait, out bool exists, out VersionRecord old)
+    private bool Find(TreeTransaction transaction, ReadOnlySpan<byte> key, bool mayBuffer, out bool exists, out VersionRecord old)
     {
-        bool isWaiting = BufferedVersion.TryGet(transaction.Reader, transaction.Trees, key, out ReadOnlySpan<byte> found);
-        bool waits = mayWait && (isWaiting || waiting.MayTake(transaction, key, out found));
-        exists = isWaiting || waits;
-        old = exists ? KeepOld(VersionRecord.Parse(found, isRun: false)) : default;
-        if (waits)
+        bool isBuffered = BufferedVersion.TryGet(transaction.Reader, transaction.Trees, key, out ReadOnlySpan<byte> found);
+        bool buffers = mayBuffer && (isBuffered || buffered.ShouldBuffer(transaction, key, out found));
+        exists = isBuffered || buffers;
+        old = exists ? CopyOld(VersionRecord.Parse(found, isRun: false)) : default;
+        if (buffers)
             return true;
-        if (isWaiting)
-            waiting.Forget(transaction, key, [.. key, 0]);
-        bool isThere = store.Writer.Find(transaction, MvccTree.Keys, key, out found, out bool wasRun);
-        if (isThere && !exists)
-            old = KeepOld(VersionRecord.Parse(found, wasRun));
-        exists = isThere;
-        waiting.NoteLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
+        if (isBuffered)
+            buffered.RemoveKeys(transaction, key, [.. key, 0]);
+        bool isInLeaf = store.Writer.Find(transaction, MvccTree.Keys, key, out found, out bool wasRun);
+        if (isInLeaf && !exists)
+            old = CopyOld(VersionRecord.Parse(found, wasRun));
+        exists = isInLeaf;
+        buffered.SampleLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
         return false;
     }
 
@@ -173,20 +173,20 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
     /// <summary>Removes consecutive versions of a key from the history tree, and their entries from the revisions tree.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="key">The key.</param>
-    /// <param name="places">Revision and order of each, the newest first.</param>
-    public void Forget(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<(long Revision, int Order)> places)
+    /// <param name="positions">Revision and order of each, the newest first.</param>
+    public void RemoveVersions(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<(long Revision, int Order)> positions)
     {
         transaction.BeginChange(usesReserve: true);
-        ReadOnlySpan<byte> from = KeyInHistory(ref _historyKey, key, places[^1].Revision, places[^1].Order);
-        ReadOnlySpan<byte> to = KeyInHistory(ref _historyEnd, key, places[0].Revision, places[0].Order + 1);
+        ReadOnlySpan<byte> from = KeyInHistory(ref _historyKey, key, positions[^1].Revision, positions[^1].Order);
+        ReadOnlySpan<byte> to = KeyInHistory(ref _historyEnd, key, positions[0].Revision, positions[0].Order + 1);
         long count = store.Writer.DeleteRange(transaction, MvccTree.History, from, to, isOpen: false);
-        Invariant.Check(count == places.Length);
-        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        foreach ((long revision, int order) in places)
+        Invariant.Check(count == positions.Length);
+        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        foreach ((long revision, int order) in positions)
         {
             transaction.Reader.Pin();
-            HistoryKey.WriteSuffix(place, revision, order);
-            store.Writer.Delete(transaction, MvccTree.Revisions, place);
+            HistoryKey.WriteSuffix(position, revision, order);
+            store.Writer.Delete(transaction, MvccTree.Revisions, position);
             transaction.FreeValue(store.Writer.LastValue);
         }
         transaction.EndChange();
@@ -195,53 +195,54 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
     /// <summary>Removes a key's history entries before a compacted change, and the change's own tombstone or milestone.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="key">The key.</param>
-    /// <param name="place">The change's revision and order.</param>
+    /// <param name="position">The change's revision and order.</param>
     /// <param name="kind">The change's kind. A deletion's tombstone is removed too.</param>
     /// <param name="isMilestone">Whether it left a milestone.</param>
-    public void ForgetOlder(TreeTransaction transaction, ReadOnlySpan<byte> key, (long Revision, int Order) place, ChangeKind kind, bool isMilestone)
+    public void RemoveOlder(
+        TreeTransaction transaction, ReadOnlySpan<byte> key, (long Revision, int Order) position, ChangeKind kind, bool isMilestone)
     {
         transaction.BeginChange(usesReserve: true);
         // Check that the entry is still a milestone. The version itself overwrites it if the next change had no room to carry that version.
-        bool goes = kind == ChangeKind.Delete
-            || (isMilestone && IsMilestone(transaction, KeyInHistory(ref _historyKey, key, place.Revision, place.Order)));
+        bool removesEntry = kind == ChangeKind.Delete
+            || (isMilestone && IsMilestone(transaction, KeyInHistory(ref _historyKey, key, position.Revision, position.Order)));
         ReadOnlySpan<byte> from = KeyInHistory(ref _historyKey, key, 0, 0);
-        ReadOnlySpan<byte> to = KeyInHistory(ref _historyEnd, key, place.Revision, place.Order + (goes ? 1 : 0));
-        if (HasAny(transaction, from, to))
+        ReadOnlySpan<byte> to = KeyInHistory(ref _historyEnd, key, position.Revision, position.Order + (removesEntry ? 1 : 0));
+        if (HasHistoryIn(transaction, from, to))
             store.Writer.DeleteRange(transaction, MvccTree.History, from, to, isOpen: false);
         transaction.EndChange();
     }
 
     /// <summary>Removes the changes before a position, or all changes, with the versions that they carry.</summary>
-    public void CutChanges(TreeTransaction transaction, ReadOnlySpan<byte> place, bool isOpen)
+    public void RemoveChanges(TreeTransaction transaction, ReadOnlySpan<byte> position, bool isOpen)
     {
         transaction.BeginChange(usesReserve: true);
-        store.Writer.DeleteRange(transaction, MvccTree.Revisions, default, place, isOpen);
+        store.Writer.DeleteRange(transaction, MvccTree.Revisions, default, position, isOpen);
         transaction.EndChange();
     }
 
     /// <summary>Removes the carried version from a change.</summary>
     public void StripChange(TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
-        (long Revision, int Order) place)
+        (long Revision, int Order) position)
     {
         transaction.BeginChange(usesReserve: true);
-        Span<byte> at = stackalloc byte[HistoryKey.SuffixBytes];
-        HistoryKey.WriteSuffix(at, place.Revision, place.Order);
+        Span<byte> changeKey = stackalloc byte[HistoryKey.SuffixBytes];
+        HistoryKey.WriteSuffix(changeKey, position.Revision, position.Order);
         // Delete and reinsert the entry, so that underfull pages are merged.
-        store.Writer.Delete(transaction, MvccTree.Revisions, at);
+        store.Writer.Delete(transaction, MvccTree.Revisions, changeKey);
         transaction.FreeValue(store.Writer.LastValue);
-        RevisionEntry.PutCarrying(store, transaction, change, key, place, default, isRun: false);
+        RevisionEntry.PutCarrying(store, transaction, change, key, position, default, isRun: false);
         transaction.EndChange();
     }
 
-    private static bool Carries(TreeTransaction transaction) => MetaPage.VersionOf(transaction.Marks) >= StoreFormat.Carrying;
+    private static bool IsCarryingFormat(TreeTransaction transaction) => MetaPage.VersionOf(transaction.Marks) >= StoreFormat.Carrying;
 
     private bool CanCarry(ReadOnlySpan<byte> key, int replacedLength) => RevisionEntry.CanCarry(store.PageSizeBytes, key.Length, replacedLength);
 
     private void PutCarrying(TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
-        (long Revision, int Order) place, ReadOnlySpan<byte> replaced, bool isRun)
+        (long Revision, int Order) position, ReadOnlySpan<byte> replaced, bool isRun)
     {
-        RevisionEntry.PutCarrying(store, transaction, change, key, place, replaced, isRun);
-        transaction.Marks[MvccMetaField.Carried] += replaced.IsEmpty ? 0 : 1;
+        RevisionEntry.PutCarrying(store, transaction, change, key, position, replaced, isRun);
+        transaction.Marks[MvccMetaField.CarriedVersions] += replaced.IsEmpty ? 0 : 1;
     }
 
     private static bool IsMilestone(TreeTransaction transaction, ReadOnlySpan<byte> historyKey)
@@ -249,7 +250,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
             && value.IsEmpty;
 
     // Whether a range of the history tree has entries. Checking first avoids the page copies that a delete would make.
-    private static bool HasAny(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    private static bool HasHistoryIn(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         var history = new TreeCursor(transaction.Reader, transaction.Trees[MvccTree.History].Root);
         if (!history.SeekAtLeast(from) || history.KeyLength != to.Length)
@@ -260,7 +261,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
     }
 
     // Copies a version out of its page, because the page changes before the version is stored elsewhere.
-    private VersionRecord KeepOld(scoped in VersionRecord old)
+    private VersionRecord CopyOld(scoped in VersionRecord old)
     {
         old.Value.CopyTo(_old);
         return old with { Value = _old.AsSpan(0, old.Value.Length) };
@@ -278,12 +279,12 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
         if (old.Lease != 0)
             Detach(transaction, old.Lease, key);
         int length = old.Write(_record);
-        if (Carries(transaction) && CanCarry(key, length) && _replaced.HasRoom(length))
+        if (IsCarryingFormat(transaction) && CanCarry(key, length) && _replaced.HasRoom(length))
         {
-            _replaced.Keep(put, old);
+            _replaced.Add(put, old);
             return;
         }
-        _replaced.LeaveToHistory(put);
+        _replaced.MarkInHistory(put);
         PutHistory(transaction, key, old.ModRevision, old.Order, length, old.IsRun);
     }
 
@@ -305,12 +306,12 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
         return written[..LeaseIndex.WriteKey(written, lease, key)];
     }
 
-    private int WriteRecord(in VersionRecord record, ReadOnlySpan<byte> value, bool isRun, ValueReference outside)
+    private int WriteRecord(in VersionRecord record, ReadOnlySpan<byte> value, bool isRun, ValueReference reference)
     {
         int length = record.WriteHeader(_record);
         if (isRun)
         {
-            outside.Write(_record.AsSpan(length));
+            reference.Write(_record.AsSpan(length));
             return length + RunReference.Bytes;
         }
         value.CopyTo(_record.AsSpan(length));

@@ -12,21 +12,21 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
 
     private Queue<uint> _unwritten = new();     // dirtied since the last freeze, oldest first; writer only
     private Queue<uint> _leftOver = new();      // dirtied before the last freeze
-    private readonly Queue<uint> _notWritten = new();    // returned unwritten by the background thread; guarded by the cache's lock
-    private int _toSift;
+    private readonly Queue<uint> _returned = new();    // returned unwritten by the background thread; guarded by the cache's lock
+    private int _toPrune;
     private long _count;
 
     /// <summary>The size of the dirty pages.</summary>
     public long Bytes => Volatile.Read(ref _count) * pageSizeBytes;
 
     /// <summary>Whether dirty pages use more than three quarters of the page budget.</summary>
-    public bool AreTooMany => Volatile.Read(ref _count) > frames.DirtyPagesMax;
+    public bool IsOverLimit => Volatile.Read(ref _count) > frames.DirtyPagesMax;
 
     /// <summary>Whether dirty pages are close to their limit, so that background writes should start.</summary>
-    public bool AreMany => Volatile.Read(ref _count) > frames.DirtyPagesMax - frames.DirtyPagesMax / SlackShare;
+    public bool IsNearLimit => Volatile.Read(ref _count) > frames.DirtyPagesMax - frames.DirtyPagesMax / SlackShare;
 
     /// <summary>Hands pages to <see cref="BackgroundPageWriter"/> for writing. Writer only, between two changes.</summary>
-    public void Leave(List<uint> pages)
+    public void MarkBeingWritten(List<uint> pages)
     {
         lock (cacheLock)
         {
@@ -45,14 +45,14 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
     /// <summary>
     /// Marks a handed-off page as dirty again before it is changed, whether or not it was written. Writer only, under the cache's lock.
     /// </summary>
-    public void Recall(uint page)
+    public void MarkDirtyAgain(uint page)
     {
         table.Find(page)->Dirty = PageEntry.InMemoryOnly;
         _unwritten.Enqueue(page);
     }
 
     /// <summary>Marks handed-off pages as dirty again if they were not written.</summary>
-    public void TakeBack(List<uint> pages)
+    public void RequeueUnwritten(List<uint> pages)
     {
         lock (cacheLock)
         {
@@ -62,7 +62,7 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
                 if (entry->Dirty != PageEntry.BeingWritten)
                     continue;
                 entry->Dirty = PageEntry.InMemoryOnly;
-                _notWritten.Enqueue(page);
+                _returned.Enqueue(page);
             }
         }
     }
@@ -82,29 +82,29 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
 
     /// <summary>Assigns the current dirty pages to the checkpoint that is starting. Writer only.</summary>
     /// <remarks>The checkpoint skips replaced pages that only an open reader can reach. Those pages are spilled afterwards.</remarks>
-    public void LeaveToCheckpoint()
+    public void AssignToCheckpoint()
     {
         if (_leftOver.Count == 0)
             (_unwritten, _leftOver) = (_leftOver, _unwritten);
         while (_unwritten.TryDequeue(out uint page))
             _leftOver.Enqueue(page);
-        _toSift = _leftOver.Count;
+        _toPrune = _leftOver.Count;
     }
 
     /// <summary>
     /// Removes the pages that the last checkpoint wrote from the queue, a few at a time. Returns true if more remain. Call it between transactions.
     /// </summary>
-    public bool SiftLeftOver(int pages)
+    public bool PruneLeftOver(int pages)
     {
         lock (cacheLock)
         {
-            for (; pages > 0 && _toSift > 0 && _leftOver.TryDequeue(out uint page); pages--, _toSift--)
+            for (; pages > 0 && _toPrune > 0 && _leftOver.TryDequeue(out uint page); pages--, _toPrune--)
             {
                 if (IsDirty(page))
                     _leftOver.Enqueue(page);
             }
         }
-        return _toSift > 0;
+        return _toPrune > 0;
     }
 
     /// <summary>
@@ -117,7 +117,7 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
     {
         lock (cacheLock)
         {
-            while (_notWritten.TryDequeue(out uint page))
+            while (_returned.TryDequeue(out uint page))
                 _unwritten.Enqueue(page);
         }
         if (checkpointing == 0)
@@ -135,9 +135,9 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
         }
     }
 
-    private void TakeSpillable(Queue<uint> from, List<uint> pages, int pagesMax, long checkpointing)
+    private void TakeSpillable(Queue<uint> queue, List<uint> pages, int pagesMax, long checkpointing)
     {
-        for (int looks = 4 * pagesMax; looks > 0 && pages.Count < pagesMax && from.TryDequeue(out uint page); looks--)
+        for (int attempts = 4 * pagesMax; attempts > 0 && pages.Count < pagesMax && queue.TryDequeue(out uint page); attempts--)
         {
             if (!IsDirty(page))
                 continue;
@@ -150,7 +150,7 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
                 continue;
             }
             entry->Referenced = 0;
-            from.Enqueue(page);
+            queue.Enqueue(page);
         }
     }
 

@@ -14,7 +14,7 @@ internal sealed unsafe class FrameAllocator : IDisposable
     private const int EvictionBatch = 64;
     private const int SpinsBeforeSleep = 256;
 
-    private const string InHand = "is in use by running operations";
+    private const string InUseReason = "is in use by running operations";
 
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(30);
 
@@ -24,8 +24,8 @@ internal sealed unsafe class FrameAllocator : IDisposable
     private readonly PageTable _table;
     private readonly FramePool _frames;
     private readonly int _spareMin;
-    private uint _hand;
-    private int _withoutEviction;
+    private uint _clockHand;
+    private int _evictionBackoff;
     private bool _disposed;
 
     public FrameAllocator(Lock cacheLock, PageFile file, ReaderRegistry readers, PageTable table, long budgetBytes)
@@ -51,7 +51,7 @@ internal sealed unsafe class FrameAllocator : IDisposable
     /// </remarks>
     public long Take(ReaderSlot reader)
     {
-        long? since = null;
+        long? startedAt = null;
         for (SpinWait wait = default; ; wait.SpinOnce(SpinsBeforeSleep))
         {
             lock (_lock)
@@ -60,8 +60,8 @@ internal sealed unsafe class FrameAllocator : IDisposable
                     return frame;
             }
             // Measure the time instead of counting sleeps, because the shortest sleep on Windows takes 15.6 ms.
-            since ??= TimeProvider.System.GetTimestamp();
-            if (TimeProvider.System.GetElapsedTime(since.Value) >= WaitMax)
+            startedAt ??= TimeProvider.System.GetTimestamp();
+            if (TimeProvider.System.GetElapsedTime(startedAt.Value) >= WaitMax)
                 throw NoMemory("was held by operations that take more than half a minute");
         }
     }
@@ -70,13 +70,13 @@ internal sealed unsafe class FrameAllocator : IDisposable
     public bool TryTake(ReaderSlot reader, out long frame)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        MakeSpare();
-        if (_frames.Ready > 1)
-            _ = _frames.TryFeedTable();
+        EvictAhead();
+        if (_frames.Available > 1)
+            _ = _frames.TryGrowTable();
         frame = 0;
-        if (_frames.Ready <= 0 && !_readers.IsOldestAccess(reader))
+        if (_frames.Available <= 0 && !_readers.IsOldestAccess(reader))
             return false;
-        return _frames.TryTake(out frame) ? true : throw NoMemory(InHand);
+        return _frames.TryTake(out frame) ? true : throw NoMemory(InUseReason);
     }
 
     /// <summary>Frees a frame that no reader can access.</summary>
@@ -88,26 +88,26 @@ internal sealed unsafe class FrameAllocator : IDisposable
     /// <summary>
     /// Returns the page table entry for a page that is about to get a frame. If there is no memory for the entry, frees the frame and throws.
     /// </summary>
-    public PageEntry* Entry(uint page, long frame)
+    public PageEntry* GetOrAddEntry(uint page, long frame)
     {
-        if (_frames.TryFeedTable())
+        if (_frames.TryGrowTable())
             return _table.Add(page);
         _frames.Free(frame);
-        throw NoMemory(InHand);
+        throw NoMemory(InUseReason);
     }
 
-    private StorageBusyException NoMemory(string why)
-        => new($"{_fileName}: the whole page cache of {_frames.Bytes} bytes {why}; request less data at once, or raise CacheBytes.");
+    private StorageBusyException NoMemory(string reason)
+        => new($"{_fileName}: the whole page cache of {_frames.Bytes} bytes {reason}; request less data at once, or raise CacheBytes.");
 
     // Evicts frames in advance, because an evicted frame is reusable only after the current accesses end.
-    private void MakeSpare()
+    private void EvictAhead()
     {
-        if (_frames.Ready >= _spareMin)
+        if (_frames.Available >= _spareMin)
             return;
         // If nothing is evictable, back off. Otherwise the clock hand would make a full turn for every frame.
-        if (_frames.Spare < 2 * _spareMin && --_withoutEviction < 0)
+        if (_frames.Spare < 2 * _spareMin && --_evictionBackoff < 0)
         {
-            _withoutEviction = Evict() > 0 ? 0 : EvictionBatch;
+            _evictionBackoff = Evict() > 0 ? 0 : EvictionBatch;
             _readers.Advance();     // so that new accesses do not delay the reuse of these frames
         }
         _frames.FreeRetired();
@@ -117,18 +117,18 @@ internal sealed unsafe class FrameAllocator : IDisposable
     {
         uint leaves = _table.LeafEnd;
         int evicted = 0;
-        for (ulong seen = 0; seen < 2UL * leaves && evicted < EvictionBatch;)
+        for (ulong scanned = 0; scanned < 2UL * leaves && evicted < EvictionBatch;)
         {
-            if (_hand >= leaves)
-                _hand = 0;
-            PageEntry* entries = _table.Leaf(_hand);
-            uint passed = 1;
+            if (_clockHand >= leaves)
+                _clockHand = 0;
+            PageEntry* entries = _table.Leaf(_clockHand);
+            uint step = 1;
             if (entries == null)
-                passed = _table.AbsentFrom(_hand);
+                step = _table.LeavesToSkip(_clockHand);
             else if (!EvictFrom(entries, ref evicted))
-                _frames.RetirePiece(_table.Remove(_hand));
-            _hand += passed;
-            seen += passed;
+                _frames.RetirePiece(_table.Remove(_clockHand));
+            _clockHand += step;
+            scanned += step;
         }
         return evicted;
     }

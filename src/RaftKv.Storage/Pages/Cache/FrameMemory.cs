@@ -29,7 +29,7 @@ internal static unsafe partial class FrameMemory
     /// It uses small pages, because a huge page makes the caller wait for 2 MiB of zeroed memory, which a virtual machine's host must first allocate.
     /// This is only a hint: if it fails, the faults occur one by one. Prefaulting concurrently on another thread reduced the load rate by a quarter.
     /// </remarks>
-    public static void Back(byte* slab, int bytes)
+    public static void Prefault(byte* slab, int bytes)
     {
         if (OperatingSystem.IsLinux())
             _ = Advise(slab, (nuint)bytes, MadvisePopulateWrite);

@@ -21,8 +21,8 @@ internal sealed unsafe class FramePool : IDisposable
     private readonly long _framesMax;
     private readonly FrameSlabs _slabs;
     private readonly Stack<long> _free = new();
-    private readonly Queue<Retired> _retired = new();
-    private readonly List<long> _held = [];
+    private readonly Queue<RetiredMemory> _retired = new();
+    private readonly List<long> _pinned = [];
     private long _frames;
     private long _tableFrames;
 
@@ -37,7 +37,7 @@ internal sealed unsafe class FramePool : IDisposable
         _slabs = new FrameSlabs(pageSizeBytes, _framesMax);
     }
 
-    private readonly record struct Retired(long Memory, long Epoch, bool IsPiece);
+    private readonly record struct RetiredMemory(long Memory, long Epoch, bool IsPiece);
 
     /// <summary>The number of frames, excluding the reserve.</summary>
     public long Budget { get; }
@@ -46,13 +46,13 @@ internal sealed unsafe class FramePool : IDisposable
     public long PagesMax => Math.Max(Budget - Volatile.Read(ref _tableFrames), Budget / 4);
 
     /// <summary>The frames that are free or retired, excluding the reserve.</summary>
-    public long Spare => Ready + _retired.Count;
+    public long Spare => Available + _retired.Count;
 
     /// <summary>The frames that can be taken now, excluding the reserve. Negative while the reserve is in use.</summary>
-    public long Ready => _free.Count + Budget - _frames;
+    public long Available => _free.Count + Budget - _frames;
 
     /// <summary>Bytes of native memory in use.</summary>
-    public long Bytes => _slabs.BackedBytes + _table.RootBytes;
+    public long Bytes => _slabs.CommittedBytes + _table.RootBytes;
 
     /// <summary>Takes an uninitialized frame, from the reserve if necessary. Returns false if there is none.</summary>
     public bool TryTake(out long frame)
@@ -67,7 +67,7 @@ internal sealed unsafe class FramePool : IDisposable
     }
 
     /// <summary>Gives the page table enough memory for one more entry. The table keeps that memory. Returns false if there is no frame.</summary>
-    public bool TryFeedTable()
+    public bool TryGrowTable()
     {
         while (!_table.HasPieces)
         {
@@ -83,10 +83,10 @@ internal sealed unsafe class FramePool : IDisposable
     public void Free(long frame) => _free.Push(frame);
 
     /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
-    public void Retire(long frame) => _retired.Enqueue(new Retired(frame, _readers.Epoch, false));
+    public void Retire(long frame) => _retired.Enqueue(new RetiredMemory(frame, _readers.Epoch, false));
 
     /// <summary>Queues a piece of the page table that was just unlinked, to be reused after the current accesses end.</summary>
-    public void RetirePiece(long piece) => _retired.Enqueue(new Retired(piece, _readers.Epoch, true));
+    public void RetirePiece(long piece) => _retired.Enqueue(new RetiredMemory(piece, _readers.Epoch, true));
 
     /// <summary>
     /// Frees retired memory that was unlinked before the oldest running access began. A frame that an idle reader has pinned stays retired.
@@ -98,13 +98,13 @@ internal sealed unsafe class FramePool : IDisposable
         if (_retired.Peek().Epoch == _readers.Epoch)
             _readers.Advance();
         long oldest = _readers.OldestAccess();
-        _readers.ListHeld(_held);       // read this second: a reader publishes its held frame before it ends its access
+        _readers.ListPinnedFrames(_pinned);       // read this second: a reader publishes its held frame before it ends its access
         for (int i = _retired.Count; i > 0 && _retired.Peek().Epoch < oldest; i--)
         {
-            Retired retired = _retired.Dequeue();
+            RetiredMemory retired = _retired.Dequeue();
             if (retired.IsPiece)
                 _table.ReturnPiece(retired.Memory);
-            else if (_held.Contains(retired.Memory))
+            else if (_pinned.Contains(retired.Memory))
                 Retire(retired.Memory);
             else
                 Free(retired.Memory);

@@ -12,22 +12,22 @@ internal sealed unsafe class FrameSlabs(int frameBytes, long framesMax) : IDispo
     private int _used;
 
     /// <summary>The bytes of committed memory.</summary>
-    public long BackedBytes { get; private set; }
+    public long CommittedBytes { get; private set; }
 
     /// <summary>Returns a frame that was never used. The caller must not exceed the maximum number of frames.</summary>
     public long Take()
     {
         if (_used == _slabBytes)
-            MoveOn();
+            AddSlab();
         long frame = _slabs[^1] + _used;
         FrameMemory.Touch((byte*)frame, frameBytes);
         _used += frameBytes;
         if (_slabs.Count == 1)
-            BackedBytes += frameBytes;
+            CommittedBytes += frameBytes;
         return frame;
     }
 
-    private void MoveOn()
+    private void AddSlab()
     {
         if (_slabBytes == FrameMemory.SlabBytes)
             FrameMemory.AdviseHuge((byte*)_slabs[^1]);
@@ -38,8 +38,8 @@ internal sealed unsafe class FrameSlabs(int frameBytes, long framesMax) : IDispo
         _slabs.Add((long)FrameMemory.AllocateSlab(_slabBytes));
         if (_slabs.Count == 1)
             return;
-        BackedBytes += _slabBytes;
-        FrameMemory.Back((byte*)_slabs[^1], _slabBytes);
+        CommittedBytes += _slabBytes;
+        FrameMemory.Prefault((byte*)_slabs[^1], _slabBytes);
     }
 
     public void Dispose()

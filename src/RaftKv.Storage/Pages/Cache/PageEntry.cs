@@ -17,7 +17,7 @@ internal struct PageEntry
 
     /// <summary>
     /// Nonzero once this process has written the page's current content, which makes <see cref="Checksum"/> valid. See
-    /// <see cref="PendingChecksums.Age"/>.
+    /// <see cref="PendingChecksums.Prune"/>.
     /// </summary>
     public byte Written;
 

@@ -1,14 +1,14 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>Reads pages into frames, and verifies each page's checksum, number and structure.</summary>
-internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable table, FrameAllocator frames, PendingChecksums seals)
+internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable table, FrameAllocator frames, PendingChecksums checksums)
 {
     /// <summary>Reads a page into a private frame. The reader must be pinned.</summary>
     public byte* Read(PagePointer pointer, ReaderSlot reader)
     {
         while (true)
         {
-            uint checksum = seals.ChecksumOf(pointer);
+            uint checksum = checksums.ChecksumOf(pointer);
             if (checksum == 0)
                 throw file.Corrupt(pointer.Page, $"a pointer leads to page {pointer.Page}, which was never written");
             byte* frame = TryRead(pointer.Page, checksum, reader);
@@ -25,7 +25,7 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
         lock (cacheLock)
         {
             PageEntry* entry = table.Find(pointer.Page);
-            return (entry != null && entry->Frame != 0) || seals.ChecksumOf(pointer) != checksum;
+            return (entry != null && entry->Frame != 0) || checksums.ChecksumOf(pointer) != checksum;
         }
     }
 

@@ -7,11 +7,11 @@ namespace RaftKv.Storage.Pages;
 /// addresses.
 /// </summary>
 /// <remarks>Not thread-safe: one reader, one thread at a time.</remarks>
-internal sealed unsafe class PageReader(PageCache cache, ReaderRegistry registry, ReaderSlot slot)
+internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry registry, ReaderSlot slot)
 {
     private bool _hasEnded;
 
-    public PageCache Cache => cache;
+    public TreePageCache Cache => cache;
 
     public ReaderSlot Slot => slot;
 
@@ -26,24 +26,24 @@ internal sealed unsafe class PageReader(PageCache cache, ReaderRegistry registry
     {
         ObjectDisposedException.ThrowIf(_hasEnded, this);
         Version++;
-        Interlocked.Exchange(ref slot.Access, registry.Epoch);   // a full fence, so the access is visible before any entry is read
+        Interlocked.Exchange(ref slot.AccessEpoch, registry.Epoch);   // a full fence, so the access is visible before any entry is read
     }
 
     /// <summary>Ends an access, but keeps one page pinned until the next access ends. Addresses within that page stay valid.</summary>
     /// <remarks>A cursor can therefore stay on a page indefinitely, without blocking the eviction of other pages.</remarks>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void Rest(NodePage page)
+    public void UnpinExcept(NodePage page)
     {
-        Volatile.Write(ref slot.Held, (long)page.At);
-        Volatile.Write(ref slot.Access, ReaderSlot.Idle);    // in this order: see FramePool.FreeRetired
+        Volatile.Write(ref slot.PinnedFrame, (long)page.Start);
+        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);    // in this order: see FramePool.FreeRetired
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Unpin()
     {
         Version++;
-        Volatile.Write(ref slot.Held, 0);
-        Volatile.Write(ref slot.Access, ReaderSlot.Idle);
+        Volatile.Write(ref slot.PinnedFrame, 0);
+        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);
     }
 
     /// <summary>Resets the reader for the slot's next owner.</summary>
@@ -60,9 +60,9 @@ internal sealed unsafe class PageReader(PageCache cache, ReaderRegistry registry
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public NodePage Get(PagePointer pointer)
     {
-        Invariant.Check(slot.Access != ReaderSlot.Idle);    // otherwise the frame could be reused
-        byte* found = cache.Find(pointer.Page);
-        return new NodePage(found != null ? found : Load(pointer));
+        Invariant.Check(slot.AccessEpoch != ReaderSlot.Idle);    // otherwise the frame could be reused
+        byte* frame = cache.Find(pointer.Page);
+        return new NodePage(frame != null ? frame : Load(pointer));
     }
 
     // Loads a page. On failure it ends the access, which would otherwise block frame reuse until the owner is disposed.

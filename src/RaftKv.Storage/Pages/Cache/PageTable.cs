@@ -65,7 +65,7 @@ internal sealed unsafe class PageTable : IDisposable
     /// <summary>
     /// Returns how many leaves a scan can skip from a missing leaf: the rest of the branch if the branch is missing too, and otherwise 1.
     /// </summary>
-    public uint AbsentFrom(uint leaf)
+    public uint LeavesToSkip(uint leaf)
         => leaf >> BranchShift < _rootLength && _root[leaf >> BranchShift] != null ? 1 : BranchMask + 1 - (leaf & BranchMask);
 
     /// <summary>Adds memory for the table's nodes.</summary>

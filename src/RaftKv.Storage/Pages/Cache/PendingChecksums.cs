@@ -30,7 +30,7 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
         => Mark(page, checksum, isSealed: new NodePage((byte*)table.Find(page)->Frame).IsLeaf);
 
     /// <summary>Like <see cref="MarkSpilled"/>, for a background write. It does nothing if the page was changed in the meantime.</summary>
-    public void MarkAhead(uint page, uint checksum)
+    public void MarkWrittenInBackground(uint page, uint checksum)
     {
         lock (cacheLock)
         {
@@ -63,12 +63,12 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
     /// kept here.
     /// </summary>
     /// <param name="page">The page, which is dirty.</param>
-    /// <param name="with">Its bytes with the checksums.</param>
+    /// <param name="sealedCopy">Its bytes with the checksums.</param>
     /// <param name="reader">The reader whose access this call runs in.</param>
-    public void Reseal(uint page, NodePage with, ReaderSlot reader)
+    public void Reseal(uint page, NodePage sealedCopy, ReaderSlot reader)
     {
         long frame = frames.Take(reader);
-        Buffer.MemoryCopy(with.At, (void*)frame, pageSizeBytes, pageSizeBytes);
+        Buffer.MemoryCopy(sealedCopy.Start, (void*)frame, pageSizeBytes, pageSizeBytes);
         lock (cacheLock)
         {
             PageEntry* entry = table.Find(page);
@@ -79,7 +79,7 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
 
     /// <summary>
     /// Fills in a private page's checksums for the children that were written before the last checkpoint ended. This is needed while the next
-    /// checkpoint is running; see <see cref="Age"/>.
+    /// checkpoint is running; see <see cref="Prune"/>.
     /// </summary>
     public void Seal(NodePage page)
     {
@@ -98,9 +98,9 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
     }
 
     /// <summary>Seals the given new pages of a transaction, if they are in memory. Writer only, with its reader pinned.</summary>
-    public void Seal(List<uint> made)
+    public void Seal(List<uint> newPages)
     {
-        foreach (uint page in made)
+        foreach (uint page in newPages)
         {
             PageEntry* entry = table.Find(page);
             if (entry != null && entry->Frame != 0)
@@ -113,7 +113,7 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
     /// </summary>
     /// <param name="leaf">The first leaf to process. Receives the leaf to continue from.</param>
     /// <param name="leaves">How many leaves to look at.</param>
-    /// <param name="forgets">Whether checksums may be discarded, which requires that no open reader is older than the checkpoint.</param>
+    /// <param name="mayDiscard">Whether checksums may be discarded, which requires that no open reader is older than the checkpoint.</param>
     /// <param name="roots">The checkpoint's root pages. Their pointers are not stored in a page, and are never sealed.</param>
     /// <returns>Whether more leaves remain.</returns>
     /// <remarks>
@@ -123,7 +123,7 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
     /// (<see cref="Seal(NodePage)"/>).</para>
     /// <para>A page that was spilled without its children's checksums will be written again, so its checksum is kept until then.</para>
     /// </remarks>
-    public bool Age(ref uint leaf, uint leaves, bool forgets, ReadOnlySpan<uint> roots)
+    public bool Prune(ref uint leaf, uint leaves, bool mayDiscard, ReadOnlySpan<uint> roots)
     {
         lock (cacheLock)
         {
@@ -136,7 +136,7 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
                     PageEntry* entry = entries + i;
                     if (entry->Written == WrittenNow)
                         entry->Written = WrittenBefore;
-                    else if (entry->Written != 0 && forgets && (entry->Unsealed | entry->Dirty) == 0
+                    else if (entry->Written != 0 && mayDiscard && (entry->Unsealed | entry->Dirty) == 0
                         && !roots.Contains(leaf * PageTable.LeafPages + i))
                         entry->Written = 0;
                 }

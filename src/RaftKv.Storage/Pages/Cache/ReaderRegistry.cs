@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Pages;
 /// </summary>
 internal sealed class ReaderRegistry
 {
-    private readonly Lock _growing = new();
+    private readonly Lock _growLock = new();
     private ReaderSlot[] _slots = NewSlots(0, 16);
     private long _epoch = 1;
 
@@ -25,10 +25,10 @@ internal sealed class ReaderRegistry
             for (int i = 0; i < slots.Length; i++)
             {
                 ReaderSlot slot = slots[(start + i) % slots.Length];
-                if (Volatile.Read(ref slot.Taken) == 0 && Interlocked.CompareExchange(ref slot.Taken, 1, 0) == 0)
+                if (Volatile.Read(ref slot.InUse) == 0 && Interlocked.CompareExchange(ref slot.InUse, 1, 0) == 0)
                     return slot;
             }
-            lock (_growing)
+            lock (_growLock)
             {
                 if (ReferenceEquals(_slots, slots))
                     Volatile.Write(ref _slots, [.. slots, .. NewSlots(slots.Length, slots.Length)]);
@@ -38,10 +38,10 @@ internal sealed class ReaderRegistry
 
     public static void Release(ReaderSlot slot)
     {
-        Volatile.Write(ref slot.Access, ReaderSlot.Idle);
-        Volatile.Write(ref slot.Held, 0);
+        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);
+        Volatile.Write(ref slot.PinnedFrame, 0);
         Volatile.Write(ref slot.Snapshot, ReaderSlot.Idle);
-        Volatile.Write(ref slot.Taken, 0);
+        Volatile.Write(ref slot.InUse, 0);
     }
 
     /// <summary>Returns the oldest snapshot that any reader uses, or <paramref name="current"/> if none is older.</summary>
@@ -86,32 +86,32 @@ internal sealed class ReaderRegistry
         Interlocked.MemoryBarrier();
         long oldest = Epoch;
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
-            oldest = Math.Min(oldest, Volatile.Read(ref slot.Access));
+            oldest = Math.Min(oldest, Volatile.Read(ref slot.AccessEpoch));
         return oldest;
     }
 
     /// <summary>
     /// Whether a reader's access is the oldest running access. That access must not wait, because all others may be waiting for it.
     /// </summary>
-    public bool IsOldestAccess(ReaderSlot own)
+    public bool IsOldestAccess(ReaderSlot reader)
     {
-        long since = Volatile.Read(ref own.Access);
+        long epoch = Volatile.Read(ref reader.AccessEpoch);
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
         {
-            long other = Volatile.Read(ref slot.Access);
-            if (other < since || (other == since && slot.Number < own.Number))
+            long other = Volatile.Read(ref slot.AccessEpoch);
+            if (other < epoch || (other == epoch && slot.Number < reader.Number))
                 return false;
         }
         return true;
     }
 
     /// <summary>Lists the frames that idle readers keep pinned.</summary>
-    public void ListHeld(List<long> frames)
+    public void ListPinnedFrames(List<long> frames)
     {
         frames.Clear();
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
         {
-            long frame = Volatile.Read(ref slot.Held);
+            long frame = Volatile.Read(ref slot.PinnedFrame);
             if (frame != 0)
                 frames.Add(frame);
         }
@@ -122,7 +122,7 @@ internal sealed class ReaderRegistry
     {
         int count = 0;
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
-            count += Volatile.Read(ref slot.Taken);
+            count += Volatile.Read(ref slot.InUse);
         return count;
     }
 

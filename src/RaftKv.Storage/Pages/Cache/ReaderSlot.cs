@@ -14,17 +14,17 @@ internal sealed class ReaderSlot(int number)
     [FieldOffset(64)] public long Snapshot = Idle;
 
     /// <summary>The epoch in which the reader's access began, or <see cref="Idle"/>. Frames unlinked since then are not reused.</summary>
-    [FieldOffset(72)] public long Access = Idle;
+    [FieldOffset(72)] public long AccessEpoch = Idle;
 
     /// <summary>The frame that the reader keeps pinned while it is idle, or 0 for none.</summary>
-    [FieldOffset(80)] public long Held;
+    [FieldOffset(80)] public long PinnedFrame;
 
     /// <summary>Breaks ties between accesses that began in the same epoch.</summary>
     [FieldOffset(92)] public readonly int Number = number;
 
     /// <summary>1 while some reader owns the slot.</summary>
-    [FieldOffset(88)] public int Taken;
+    [FieldOffset(88)] public int InUse;
 
     /// <summary>A reusable reader for single lookups through this slot. It is created on first use.</summary>
-    [FieldOffset(96)] public PageReader? Looking;
+    [FieldOffset(96)] public PageReader? LookupReader;
 }

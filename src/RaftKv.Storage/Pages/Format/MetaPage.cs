@@ -29,7 +29,7 @@ internal sealed class MetaPage
     public const int PackingVersion = 5;
 
     /// <summary>The default format version, which every release can read.</summary>
-    private const int VersionWritten = 2;
+    private const int DefaultVersion = 2;
 
     /// <summary>The mark that is 1 while values from before <see cref="PackingVersion"/> remain to be converted.</summary>
     public const int UnpackedMark = MarkCount - 4;
@@ -41,10 +41,10 @@ internal sealed class MetaPage
     public const int RunPagesMark = MarkCount - 1;
 
     private const ulong Magic = 0x31_52_54_53_56_4B_46_52;   // "RFKVSTR1" read as little endian
-    private const int TreesAt = 64;
-    private const int MarksAt = TreesAt + TreeCount * 16;
-    private const int FragmentTreeAt = MarksAt + MarkCount * 8;
-    private const int ChecksumAt = Bytes - 4;
+    private const int TreesOffset = 64;
+    private const int MarksOffset = TreesOffset + TreeCount * 16;
+    private const int FragmentTreeOffset = MarksOffset + MarkCount * 8;
+    private const int ChecksumOffset = Bytes - 4;
 
     public required int PageSizeBytes { get; init; }
 
@@ -66,7 +66,7 @@ internal sealed class MetaPage
     public required long[] Marks { get; init; }
 
     /// <summary>The format version that a file with these marks has.</summary>
-    public static int VersionOf(long[] marks) => (int)Math.Max(VersionWritten, marks[VersionMark]);
+    public static int VersionOf(long[] marks) => (int)Math.Max(DefaultVersion, marks[VersionMark]);
 
     public void Write(Span<byte> destination)
     {
@@ -82,14 +82,14 @@ internal sealed class MetaPage
         BinaryPrimitives.WriteUInt32LittleEndian(destination[40..], FreeList.Checksum);
         for (int i = 0; i < RootCount; i++)
         {
-            Span<byte> tree = destination[RootAt(i)..];
+            Span<byte> tree = destination[RootOffset(i)..];
             BinaryPrimitives.WriteUInt32LittleEndian(tree, Trees[i].Root.Page);
             BinaryPrimitives.WriteUInt32LittleEndian(tree[4..], Trees[i].Root.Checksum);
             BinaryPrimitives.WriteInt64LittleEndian(tree[8..], Trees[i].Count);
         }
         for (int i = 0; i < MarkCount; i++)
-            BinaryPrimitives.WriteInt64LittleEndian(destination[(MarksAt + i * 8)..], Marks[i]);
-        BinaryPrimitives.WriteUInt32LittleEndian(destination[ChecksumAt..], PageChecksum.Of(destination[..ChecksumAt]));
+            BinaryPrimitives.WriteInt64LittleEndian(destination[(MarksOffset + i * 8)..], Marks[i]);
+        BinaryPrimitives.WriteUInt32LittleEndian(destination[ChecksumOffset..], PageChecksum.Of(destination[..ChecksumOffset]));
     }
 
     /// <summary>Decodes a meta page. Returns null if the bytes are torn, foreign or never written.</summary>
@@ -98,7 +98,7 @@ internal sealed class MetaPage
     {
         source = source[..Bytes];
         if (BinaryPrimitives.ReadUInt64LittleEndian(source) != Magic
-            || BinaryPrimitives.ReadUInt32LittleEndian(source[ChecksumAt..]) != PageChecksum.Of(source[..ChecksumAt]))
+            || BinaryPrimitives.ReadUInt32LittleEndian(source[ChecksumOffset..]) != PageChecksum.Of(source[..ChecksumOffset]))
             return null;
         uint version = BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
         if (version is < VersionMin or > VersionMax)
@@ -109,13 +109,13 @@ internal sealed class MetaPage
         var trees = new TreeRoot[RootCount];
         for (int i = 0; i < RootCount; i++)
         {
-            ReadOnlySpan<byte> tree = source[RootAt(i)..];
+            ReadOnlySpan<byte> tree = source[RootOffset(i)..];
             trees[i] = new TreeRoot(new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(tree),
                 BinaryPrimitives.ReadUInt32LittleEndian(tree[4..])), BinaryPrimitives.ReadInt64LittleEndian(tree[8..]));
         }
         var marks = new long[MarkCount];
         for (int i = 0; i < MarkCount; i++)
-            marks[i] = BinaryPrimitives.ReadInt64LittleEndian(source[(MarksAt + i * 8)..]);
+            marks[i] = BinaryPrimitives.ReadInt64LittleEndian(source[(MarksOffset + i * 8)..]);
         var meta = new MetaPage
         {
             PageSizeBytes = BinaryPrimitives.ReadInt32LittleEndian(source[12..]),
@@ -127,17 +127,17 @@ internal sealed class MetaPage
             Trees = trees,
             Marks = marks,
         };
-        return meta.IsSane() ? meta : null;
+        return meta.IsValid() ? meta : null;
     }
 
-    private static int RootAt(int tree) => tree == FragmentTree ? FragmentTreeAt : TreesAt + tree * 16;
+    private static int RootOffset(int tree) => tree == FragmentTree ? FragmentTreeOffset : TreesOffset + tree * 16;
 
-    private bool IsSane()
+    private bool IsValid()
     {
-        bool sane = PageSizeBytes is >= PageFile.PageSizeMin and <= PageFile.PageSizeMax && int.IsPow2(PageSizeBytes)
+        bool isValid = PageSizeBytes is >= PageFile.PageSizeMin and <= PageFile.PageSizeMax && int.IsPow2(PageSizeBytes)
             && Sequence > 0 && Transaction >= 0 && FreeList.Page < PageCount;
         foreach (TreeRoot tree in Trees)
-            sane = sane && tree.Count >= 0 && tree.Root.Page < PageCount;
-        return sane;
+            isValid = isValid && tree.Count >= 0 && tree.Root.Page < PageCount;
+        return isValid;
     }
 }

@@ -17,7 +17,7 @@ namespace RaftKv.Storage.Pages;
 /// has no key: it covers all keys below the second slot's key. The entry counts let a range be counted in one descent, and let a subtree without
 /// overflow runs be dropped without reading its leaves.
 /// </remarks>
-internal readonly unsafe struct NodePage(byte* at)
+internal readonly unsafe struct NodePage(byte* start)
 {
     public const int HeaderBytes = 32;
     public const int SlotBytes = 8;
@@ -27,55 +27,55 @@ internal readonly unsafe struct NodePage(byte* at)
     public const int LongFlag = 0x8000;
 
     /// <summary>The minimum inline bytes of a long key after the prefix, so that the slot's four key bytes are all available.</summary>
-    public const int LongRestBytesMin = 4;
+    public const int LongSuffixBytesMin = 4;
 
     private const long RunFreeFlag = long.MinValue;
 
-    public byte* At => at;
+    public byte* Start => start;
 
-    public uint Number { get => *(uint*)at; set => *(uint*)at = value; }
+    public uint Number { get => *(uint*)start; set => *(uint*)start = value; }
 
-    public PageKind Kind { get => (PageKind)at[4]; set => at[4] = (byte)value; }
+    public PageKind Kind { get => (PageKind)start[4]; set => start[4] = (byte)value; }
 
-    public int Level { get => at[5]; set => at[5] = (byte)value; }
+    public int Level { get => start[5]; set => start[5] = (byte)value; }
 
-    public int Count { get => *(ushort*)(at + 6); set => *(ushort*)(at + 6) = (ushort)value; }
+    public int Count { get => *(ushort*)(start + 6); set => *(ushort*)(start + 6) = (ushort)value; }
 
-    public int CellsStart { get => *(ushort*)(at + 8); set => *(ushort*)(at + 8) = (ushort)value; }
+    public int CellsStart { get => *(ushort*)(start + 8); set => *(ushort*)(start + 8) = (ushort)value; }
 
-    public int LostBytes { get => *(ushort*)(at + 10); set => *(ushort*)(at + 10) = (ushort)value; }
+    public int FragmentedBytes { get => *(ushort*)(start + 10); set => *(ushort*)(start + 10) = (ushort)value; }
 
-    public int PrefixLength { get => *(ushort*)(at + 12); set => *(ushort*)(at + 12) = (ushort)value; }
+    public int PrefixLength { get => *(ushort*)(start + 12); set => *(ushort*)(start + 12) = (ushort)value; }
 
-    public int PrefixOffset { get => *(ushort*)(at + 14); set => *(ushort*)(at + 14) = (ushort)value; }
+    public int PrefixOffset { get => *(ushort*)(start + 14); set => *(ushort*)(start + 14) = (ushort)value; }
 
-    public long Transaction { get => *(long*)(at + 16); set => *(long*)(at + 16) = value; }
+    public long Transaction { get => *(long*)(start + 16); set => *(long*)(start + 16) = value; }
 
     public bool IsLeaf => Kind == PageKind.Leaf;
 
     public int CellHeaderBytes => IsLeaf ? LeafCellBytes : BranchCellBytes;
 
-    public ReadOnlySpan<byte> Prefix => new(at + PrefixOffset, PrefixLength);
+    public ReadOnlySpan<byte> Prefix => new(start + PrefixOffset, PrefixLength);
 
     /// <summary>Bytes between the slots and the cells.</summary>
-    public int Gap => CellsStart - HeaderBytes - Count * SlotBytes;
+    public int GapBytes => CellsStart - HeaderBytes - Count * SlotBytes;
 
-    private byte* Slot(int index) => at + HeaderBytes + index * SlotBytes;
+    private byte* Slot(int index) => start + HeaderBytes + index * SlotBytes;
 
     public int CellOffset(int index) => *(ushort*)(Slot(index) + 4);
 
     /// <summary>Bytes of the key after the prefix that are in the cell.</summary>
-    public int RestLength(int index) => *(ushort*)(Slot(index) + 6) & ~LongFlag;
+    public int SuffixLength(int index) => *(ushort*)(Slot(index) + 6) & ~LongFlag;
 
     /// <summary>Whether the cell has only the beginning of its key.</summary>
-    public bool IsLong(int index) => (*(ushort*)(Slot(index) + 6) & LongFlag) != 0;
+    public bool IsLongKey(int index) => (*(ushort*)(Slot(index) + 6) & LongFlag) != 0;
 
     /// <summary>Returns the overflow run that holds the rest of a long key.</summary>
-    public RunReference KeyRun(int index) => RunReference.FromEnd(new ReadOnlySpan<byte>(at, KeyEnd(index)));
+    public RunReference KeyRun(int index) => RunReference.FromEnd(new ReadOnlySpan<byte>(start, KeyEnd(index)));
 
     /// <summary>Updates the reference to a long key's overflow run.</summary>
     public void SetKeyRun(int index, RunReference run)
-        => run.Write(new Span<byte>(at + KeyEnd(index) - RunReference.Bytes, RunReference.Bytes));
+        => run.Write(new Span<byte>(start + KeyEnd(index) - RunReference.Bytes, RunReference.Bytes));
 
     private int KeyEnd(int index) => CellOffset(index) + CellHeaderBytes + StoredLength(index);
 
@@ -87,17 +87,17 @@ internal readonly unsafe struct NodePage(byte* at)
     }
 
     /// <summary>Returns the inline part of the key after the prefix.</summary>
-    public ReadOnlySpan<byte> Rest(int index) => new(at + CellOffset(index) + CellHeaderBytes, RestLength(index));
+    public ReadOnlySpan<byte> Suffix(int index) => new(start + CellOffset(index) + CellHeaderBytes, SuffixLength(index));
 
-    public int KeyLength(int index) => PrefixLength + RestLength(index) + (IsLong(index) ? (int)KeyRun(index).Length : 0);
+    public int KeyLength(int index) => PrefixLength + SuffixLength(index) + (IsLongKey(index) ? (int)KeyRun(index).Length : 0);
 
     /// <summary>Copies a key, reading the rest of a long one from the file.</summary>
     public int CopyKey(int index, PageFile file, Span<byte> destination)
     {
         Prefix.CopyTo(destination);
-        Rest(index).CopyTo(destination[PrefixLength..]);
-        int length = PrefixLength + RestLength(index);
-        return IsLong(index) ? length + file.ReadRun(KeyRun(index), destination[length..]) : length;
+        Suffix(index).CopyTo(destination[PrefixLength..]);
+        int length = PrefixLength + SuffixLength(index);
+        return IsLongKey(index) ? length + file.ReadRun(KeyRun(index), destination[length..]) : length;
     }
 
     public byte[] Key(int index, PageFile file)
@@ -108,12 +108,12 @@ internal readonly unsafe struct NodePage(byte* at)
     }
 
     /// <summary>Value length and the run flag, as stored.</summary>
-    public int ValueInfo(int index) => *(ushort*)(at + CellOffset(index));
+    public int ValueInfo(int index) => *(ushort*)(start + CellOffset(index));
 
     public ReadOnlySpan<byte> Value(int index)
     {
         int cell = CellOffset(index);
-        return new ReadOnlySpan<byte>(at + cell + LeafCellBytes + StoredLength(index), *(ushort*)(at + cell) & ~RunFlag);
+        return new ReadOnlySpan<byte>(start + cell + LeafCellBytes + StoredLength(index), *(ushort*)(start + cell) & ~RunFlag);
     }
 
     /// <summary>Returns the reference to a leaf cell's value. For an inline value, it is a reference to an empty run.</summary>
@@ -123,26 +123,26 @@ internal readonly unsafe struct NodePage(byte* at)
     public void SetReference(int index, ValueReference value)
     {
         int end = CellOffset(index) + CellLength(index);
-        value.Write(new Span<byte>(at + end - RunReference.Bytes, RunReference.Bytes));
+        value.Write(new Span<byte>(start + end - RunReference.Bytes, RunReference.Bytes));
     }
 
     public PagePointer Child(int index)
     {
-        uint* cell = (uint*)(at + CellOffset(index));
+        uint* cell = (uint*)(start + CellOffset(index));
         return new PagePointer(cell[0], cell[1]);
     }
 
     public void SetChild(int index, PagePointer child)
     {
-        uint* cell = (uint*)(at + CellOffset(index));
+        uint* cell = (uint*)(start + CellOffset(index));
         cell[0] = child.Page;
         cell[1] = child.Checksum;
     }
 
     /// <summary>Whether a cell's own key or value uses an overflow run.</summary>
-    public bool HasRun(int index) => IsLong(index) || (IsLeaf && (ValueInfo(index) & RunFlag) != 0);
+    public bool HasRun(int index) => IsLongKey(index) || (IsLeaf && (ValueInfo(index) & RunFlag) != 0);
 
-    private ref long Summary(int index) => ref *(long*)(at + CellOffset(index) + 8);
+    private ref long Summary(int index) => ref *(long*)(start + CellOffset(index) + 8);
 
     /// <summary>Entries in the leaves below a child.</summary>
     public long ChildCount(int index) => Summary(index) & ~RunFreeFlag;
@@ -170,7 +170,7 @@ internal readonly unsafe struct NodePage(byte* at)
         for (int i = 0; i < Count; i++)
         {
             count += ChildCount(i);
-            if (IsLong(i) || !IsRunFree(i))
+            if (IsLongKey(i) || !IsRunFree(i))
                 runFree = 0;
         }
         return count | runFree;
@@ -189,7 +189,7 @@ internal readonly unsafe struct NodePage(byte* at)
         => IsLeaf ? LeafCellBytes + StoredLength(index) + (ValueInfo(index) & ~RunFlag) : BranchCellBytes + StoredLength(index);
 
     /// <summary>The bytes in use, excluding those of removed cells.</summary>
-    public int UsedBytes(int pageSizeBytes) => HeaderBytes + Count * SlotBytes + (pageSizeBytes - CellsStart - LostBytes);
+    public int UsedBytes(int pageSizeBytes) => HeaderBytes + Count * SlotBytes + (pageSizeBytes - CellsStart - FragmentedBytes);
 
     /// <summary>The first slot whose key is not below <paramref name="key"/>; in a branch never slot 0.</summary>
     /// <param name="key">The key.</param>
@@ -203,18 +203,18 @@ internal readonly unsafe struct NodePage(byte* at)
         int prefixLength = PrefixLength;
         if (prefixLength > 0)
         {
-            int order = OrderToPrefix(key, prefixLength);
+            int order = CompareToPrefix(key, prefixLength);
             if (order != 0)
                 return order < 0 ? Math.Min(low, high) : high;
             key = key[prefixLength..];
         }
         uint head = Head(key);
-        uint* slots = (uint*)(at + HeaderBytes);
+        uint* slots = (uint*)(start + HeaderBytes);
         while (low < high)
         {
             int middle = (low + high) >>> 1;
             uint other = slots[middle * 2];
-            int order = other == head ? OrderOfRest(middle, key, file) : (other < head ? -1 : 1);
+            int order = other == head ? CompareSuffix(middle, key, file) : (other < head ? -1 : 1);
             if (order < 0)
             {
                 low = middle + 1;
@@ -237,23 +237,23 @@ internal readonly unsafe struct NodePage(byte* at)
         return found ? index : index - 1;
     }
 
-    private int OrderToPrefix(ReadOnlySpan<byte> key, int prefixLength)
+    private int CompareToPrefix(ReadOnlySpan<byte> key, int prefixLength)
     {
         int shared = Math.Min(key.Length, prefixLength);
-        int order = key[..shared].SequenceCompareTo(new ReadOnlySpan<byte>(at + PrefixOffset, shared));
+        int order = key[..shared].SequenceCompareTo(new ReadOnlySpan<byte>(start + PrefixOffset, shared));
         return order != 0 ? order : (key.Length < prefixLength ? -1 : 0);
     }
 
     // Compares a stored key with the search key, both without the prefix.
-    private int OrderOfRest(int index, ReadOnlySpan<byte> key, PageFile file)
-        => IsLong(index) ? OrderOfLong(index, key, file) : Rest(index).SequenceCompareTo(key);
+    private int CompareSuffix(int index, ReadOnlySpan<byte> key, PageFile file)
+        => IsLongKey(index) ? CompareLongKey(index, key, file) : Suffix(index).SequenceCompareTo(key);
 
-    private int OrderOfLong(int index, ReadOnlySpan<byte> key, PageFile file)
+    private int CompareLongKey(int index, ReadOnlySpan<byte> key, PageFile file)
     {
-        ReadOnlySpan<byte> rest = Rest(index);
-        int shared = Math.Min(rest.Length, key.Length);
-        int order = rest[..shared].SequenceCompareTo(key[..shared]);
-        if (order != 0 || key.Length <= rest.Length)
+        ReadOnlySpan<byte> suffix = Suffix(index);
+        int shared = Math.Min(suffix.Length, key.Length);
+        int order = suffix[..shared].SequenceCompareTo(key[..shared]);
+        if (order != 0 || key.Length <= suffix.Length)
             return order != 0 ? order : 1;
         var run = new byte[KeyRun(index).Length];
         file.ReadRun(KeyRun(index), run);
@@ -262,13 +262,13 @@ internal readonly unsafe struct NodePage(byte* at)
 
     /// <summary>The first four bytes as a number that sorts like them.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static uint Head(ReadOnlySpan<byte> rest)
+    public static uint Head(ReadOnlySpan<byte> suffix)
     {
-        if (rest.Length >= 4)
-            return BinaryPrimitives.ReadUInt32BigEndian(rest);
+        if (suffix.Length >= 4)
+            return BinaryPrimitives.ReadUInt32BigEndian(suffix);
         uint head = 0;
-        for (int i = 0; i < rest.Length; i++)
-            head |= (uint)rest[i] << (24 - 8 * i);
+        for (int i = 0; i < suffix.Length; i++)
+            head |= (uint)suffix[i] << (24 - 8 * i);
         return head;
     }
 
@@ -277,9 +277,9 @@ internal readonly unsafe struct NodePage(byte* at)
     {
         if (!Sse.IsSupported)
             return;
-        Sse.Prefetch0(at);
-        Sse.Prefetch0(at + 64);
-        Sse.Prefetch0(at + 128);
+        Sse.Prefetch0(start);
+        Sse.Prefetch0(start + 64);
+        Sse.Prefetch0(start + 128);
     }
 
     /// <summary>
@@ -292,20 +292,20 @@ internal readonly unsafe struct NodePage(byte* at)
         if (!Sse.IsSupported)
             return;
         for (int i = from; i < to; i++)
-            Sse.Prefetch0(at + CellOffset(i));
+            Sse.Prefetch0(start + CellOffset(i));
     }
 
     /// <summary>Makes an empty page.</summary>
     public void Clear(uint number, PageKind kind, int level, long transaction, int pageSizeBytes)
     {
-        Begin(number, kind, level, transaction, pageSizeBytes);
+        Initialize(number, kind, level, transaction, pageSizeBytes);
         ClearGap();
     }
 
     /// <summary>Initializes an empty page without clearing its free space; see <see cref="ClearGap"/>.</summary>
-    public void Begin(uint number, PageKind kind, int level, long transaction, int pageSizeBytes)
+    public void Initialize(uint number, PageKind kind, int level, long transaction, int pageSizeBytes)
     {
-        new Span<byte>(at, HeaderBytes).Clear();
+        new Span<byte>(start, HeaderBytes).Clear();
         Number = number;
         Kind = kind;
         Level = level;
@@ -315,41 +315,41 @@ internal readonly unsafe struct NodePage(byte* at)
     }
 
     /// <summary>Zeroes the free space between the slots and the cells.</summary>
-    public void ClearGap() => new Span<byte>(at + HeaderBytes + Count * SlotBytes, Gap).Clear();
+    public void ClearGap() => new Span<byte>(start + HeaderBytes + Count * SlotBytes, GapBytes).Clear();
 
-    /// <summary>Inserts a slot and allocates its cell. The caller must check <see cref="Gap"/> first, and fill the cell afterwards.</summary>
-    public byte* Insert(int index, ReadOnlySpan<byte> rest, bool isLong, int cellLength)
+    /// <summary>Inserts a slot and allocates its cell. The caller must check <see cref="GapBytes"/> first, and fill the cell afterwards.</summary>
+    public byte* Insert(int index, ReadOnlySpan<byte> suffix, bool isLong, int cellLength)
     {
         int cell = CellsStart - cellLength;
-        Invariant.Check(Gap >= cellLength + SlotBytes);
+        Invariant.Check(GapBytes >= cellLength + SlotBytes);
         byte* slot = Slot(index);
         Buffer.MemoryCopy(slot, slot + SlotBytes, (long)(Count - index) * SlotBytes, (long)(Count - index) * SlotBytes);
         CellsStart = cell;
         Count++;
-        SetSlot(index, rest, isLong, cell);
-        return at + cell;
+        SetSlot(index, suffix, isLong, cell);
+        return start + cell;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void SetSlot(int index, ReadOnlySpan<byte> rest, bool isLong, int cell)
+    public void SetSlot(int index, ReadOnlySpan<byte> suffix, bool isLong, int cell)
     {
         byte* slot = Slot(index);
-        *(uint*)slot = Head(rest);
+        *(uint*)slot = Head(suffix);
         *(ushort*)(slot + 4) = (ushort)cell;
-        *(ushort*)(slot + 6) = (ushort)(rest.Length | (isLong ? LongFlag : 0));
+        *(ushort*)(slot + 6) = (ushort)(suffix.Length | (isLong ? LongFlag : 0));
     }
 
     /// <summary>Removes a slot. Its cell's space is unusable until the page is rebuilt.</summary>
     public void Remove(int index)
     {
-        LostBytes += CellLength(index);
+        FragmentedBytes += CellLength(index);
         byte* slot = Slot(index);
-        long after = (long)(Count - index - 1) * SlotBytes;
-        Buffer.MemoryCopy(slot + SlotBytes, slot, after, after);
+        long bytesAfter = (long)(Count - index - 1) * SlotBytes;
+        Buffer.MemoryCopy(slot + SlotBytes, slot, bytesAfter, bytesAfter);
         Count--;
         if (!IsLeaf && index == 0 && Count > 0)
         {
-            LostBytes += StoredLength(0);
+            FragmentedBytes += StoredLength(0);
             SetSlot(0, default, false, CellOffset(0));
         }
     }
@@ -369,7 +369,7 @@ internal readonly unsafe struct NodePage(byte* at)
             int cell = CellOffset(i);
             if (cell < slotsEnd || cell + CellHeaderBytes > pageSizeBytes || cell + CellLength(i) > pageSizeBytes)
                 return $"page {number} has an out-of-bounds cell at slot {i}";
-            if (IsLong(i) && (RestLength(i) < LongRestBytesMin || KeyRun(i).Length is < 1 or > RunReference.KeyBytesMax))
+            if (IsLongKey(i) && (SuffixLength(i) < LongSuffixBytesMin || KeyRun(i).Length is < 1 or > RunReference.KeyBytesMax))
                 return $"page {number} has a long key at slot {i} with an invalid length";
             if (IsLeaf && (ValueInfo(i) & RunFlag) != 0 && (Value(i).Length < RunReference.Bytes || !Reference(i).IsValid(pageSizeBytes)))
                 return $"page {number} has an invalid reference to a value at slot {i}";

@@ -4,13 +4,13 @@ namespace RaftKv.Storage.Pages;
 internal static class PageChecksum
 {
     /// <summary>Computes a checksum for a pointer. It is never 0, which in a pointer means "not written yet".</summary>
-    public static uint Of(ReadOnlySpan<byte> bytes) => Sealed(Append(uint.MaxValue, bytes));
+    public static uint Of(ReadOnlySpan<byte> bytes) => Finish(Append(uint.MaxValue, bytes));
 
     /// <summary>Adds bytes to a running checksum, whose initial value is all ones.</summary>
     public static uint Append(uint running, ReadOnlySpan<byte> bytes) => ~Crc32C.Compute(~running, bytes);
 
     /// <summary>Finalizes a running checksum.</summary>
-    public static uint Sealed(uint running)
+    public static uint Finish(uint running)
     {
         uint crc = ~running;
         return crc == 0 ? uint.MaxValue : crc;

@@ -14,10 +14,10 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     // The largest value that is copied for padding. Up to this size, the copy is cheaper than a second system call.
     private const int PaddedBytesMax = 64 << 10;
 
-    private readonly Lock _writing = new();
+    private readonly Lock _writeLock = new();
 
     // Prevents truncation during a read. It is separate from the write lock, because a read may wait for the disk.
-    private readonly Lock _shrinking = new();
+    private readonly Lock _truncateLock = new();
     private byte[] _padded = [];
     private StorageCorruptException? _damage;
 
@@ -54,7 +54,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
         }
         catch (StorageCorruptException truncated)
         {
-            Record(truncated);
+            RecordDamage(truncated);
             throw;
         }
     }
@@ -80,19 +80,19 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <summary>Reads bytes without verifying them. Bytes past the end of the file read as zero.</summary>
     public void ReadOrZero(long offset, Span<byte> destination)
     {
-        lock (_shrinking)
+        lock (_truncateLock)
         {
-            int there = (int)Math.Clamp(file.Length - offset, 0, destination.Length);
-            if (there > 0)
-                file.ReadExactly(offset, destination[..there]);
-            destination[there..].Clear();
+            int available = (int)Math.Clamp(file.Length - offset, 0, destination.Length);
+            if (available > 0)
+                file.ReadExactly(offset, destination[..available]);
+            destination[available..].Clear();
         }
     }
 
     /// <summary>Writes pages. A lock serializes the writer's large values with a concurrent checkpoint.</summary>
     public void Write(uint page, ReadOnlySpan<byte> bytes)
     {
-        lock (_writing)
+        lock (_writeLock)
             file.Write(OffsetOf(page), bytes);
     }
 
@@ -101,19 +101,19 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// </summary>
     public void WriteRun(uint page, ReadOnlySpan<byte> value)
     {
-        int whole = value.Length / pageSizeBytes * pageSizeBytes;
-        int direct = whole == value.Length || whole >= PaddedBytesMax ? whole : 0;
-        lock (_writing)
+        int fullPageBytes = value.Length / pageSizeBytes * pageSizeBytes;
+        int directBytes = fullPageBytes == value.Length || fullPageBytes >= PaddedBytesMax ? fullPageBytes : 0;
+        lock (_writeLock)
         {
-            if (direct > 0)
-                file.Write(OffsetOf(page), value[..direct]);
-            if (direct == value.Length)
+            if (directBytes > 0)
+                file.Write(OffsetOf(page), value[..directBytes]);
+            if (directBytes == value.Length)
                 return;
-            int length = whole - direct + pageSizeBytes;
+            int length = fullPageBytes - directBytes + pageSizeBytes;
             Span<byte> padded = Scratch.Reserve(ref _padded, length).AsSpan(0, length);
-            value[direct..].CopyTo(padded);
-            padded[(value.Length - direct)..].Clear();
-            file.Write(OffsetOf(page) + direct, padded);
+            value[directBytes..].CopyTo(padded);
+            padded[(value.Length - directBytes)..].Clear();
+            file.Write(OffsetOf(page) + directBytes, padded);
         }
     }
 
@@ -124,7 +124,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <exception cref="StorageFullException">There is no space. The file is unchanged.</exception>
     public void Grow(uint pageCount)
     {
-        lock (_writing)
+        lock (_writeLock)
         {
             if (file.Length < OffsetOf(pageCount))
                 file.SetLength(OffsetOf(pageCount));
@@ -133,10 +133,10 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     /// <summary>Truncates the file toward a number of pages, by at most a number of bytes.</summary>
     /// <returns>Whether the file is still longer than the target.</returns>
-    public bool CutTo(uint pageCount, long bytesMax)
+    public bool TruncateToward(uint pageCount, long bytesMax)
     {
-        lock (_shrinking)
-        lock (_writing)
+        lock (_truncateLock)
+        lock (_writeLock)
         {
             if (file.Length > OffsetOf(pageCount))
                 file.SetLength(Math.Max(OffsetOf(pageCount), file.Length - bytesMax));
@@ -150,7 +150,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public void Flush() => file.Flush();
 
     /// <summary>Records damage as <see cref="Damage"/>, and returns the exception for it.</summary>
-    public StorageCorruptException Corrupt(uint page, string what) => Record(new StorageCorruptException(file.Name, OffsetOf(page), what));
+    public StorageCorruptException Corrupt(uint page, string reason) => RecordDamage(new StorageCorruptException(file.Name, OffsetOf(page), reason));
 
     /// <inheritdoc cref="Corrupt"/>
     public StorageCorruptException WrongChecksum(uint page) =>
@@ -158,7 +158,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     public void Dispose() => file.Dispose();
 
-    private StorageCorruptException Record(StorageCorruptException damage)
+    private StorageCorruptException RecordDamage(StorageCorruptException damage)
     {
         Interlocked.CompareExchange(ref _damage, damage, null);
         return damage;

@@ -16,19 +16,19 @@ internal static unsafe class ShortCopy
         }
         else if (length >= 32)
         {
-            BothEnds<Vector256<byte>>(from, to, length);
+            CopyBothEnds<Vector256<byte>>(from, to, length);
         }
         else if (length >= 16)
         {
-            BothEnds<Vector128<byte>>(from, to, length);
+            CopyBothEnds<Vector128<byte>>(from, to, length);
         }
         else if (length >= sizeof(long))
         {
-            BothEnds<long>(from, to, length);
+            CopyBothEnds<long>(from, to, length);
         }
         else if (length >= sizeof(int))
         {
-            BothEnds<int>(from, to, length);
+            CopyBothEnds<int>(from, to, length);
         }
         else if (length > 0)
         {
@@ -37,7 +37,7 @@ internal static unsafe class ShortCopy
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static void BothEnds<T>(byte* from, byte* to, int length) where T : unmanaged
+    private static void CopyBothEnds<T>(byte* from, byte* to, int length) where T : unmanaged
     {
         Unsafe.WriteUnaligned(to, Unsafe.ReadUnaligned<T>(from));
         Unsafe.WriteUnaligned(to + length - sizeof(T), Unsafe.ReadUnaligned<T>(from + length - sizeof(T)));

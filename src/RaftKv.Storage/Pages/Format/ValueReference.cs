@@ -6,10 +6,10 @@ namespace RaftKv.Storage.Pages;
 /// A reference to a value that is stored outside its cell, in an overflow run or as fragments, and possibly compressed. It has the size of a
 /// <see cref="RunReference"/>, and the same bytes for an uncompressed run, which is the only form before format 5.
 /// </summary>
-/// <param name="Place">The position of the first fragment, or the run's first page in the low half and its checksum in the high half.</param>
+/// <param name="Location">The position of the first fragment, or the run's first page in the low half and its checksum in the high half.</param>
 /// <param name="StoredLength">The number of bytes in the run or the fragments.</param>
 /// <param name="Form">The top bit is set for fragments. The low bits are the original length of a compressed value, and otherwise 0.</param>
-internal readonly record struct ValueReference(long Place, int StoredLength, uint Form)
+internal readonly record struct ValueReference(long Location, int StoredLength, uint Form)
 {
     /// <summary>The longest value that is compressed. A reference cannot express more, which bounds the memory for a damaged block.</summary>
     public const int CompressedBytesMax = (1 << 22) - 1;
@@ -30,7 +30,7 @@ internal readonly record struct ValueReference(long Place, int StoredLength, uin
     public int Length => IsCompressed ? (int)(Form & CompressedBytesMax) : StoredLength;
 
     /// <summary>The run with the stored bytes. For fragments, it has no pages.</summary>
-    public RunReference Run => IsFragments ? default : new RunReference((uint)Place, (uint)(Place >>> 32), StoredLength);
+    public RunReference Run => IsFragments ? default : new RunReference((uint)Location, (uint)(Location >>> 32), StoredLength);
 
     public static ValueReference ToRun(RunReference run) => new(run.Page | (long)run.Checksum << 32, (int)run.Length, 0);
 
@@ -45,7 +45,7 @@ internal readonly record struct ValueReference(long Place, int StoredLength, uin
 
     public void Write(Span<byte> destination)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(destination, Place);
+        BinaryPrimitives.WriteInt64LittleEndian(destination, Location);
         BinaryPrimitives.WriteInt32LittleEndian(destination[8..], StoredLength);
         BinaryPrimitives.WriteUInt32LittleEndian(destination[12..], Form);
     }

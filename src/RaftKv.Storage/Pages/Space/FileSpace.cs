@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Pages;
 /// Without a reserve, nothing is preallocated, and a checkpoint may find the disk full. That can also happen on file systems that do not reserve
 /// space for a file's length or for overwrites.
 /// </remarks>
-internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBytes)
+internal sealed class FileSpace(PageFile file, PageFreeList freeList, long reserveBytes)
 {
     private const int GrowthDivisor = 16;
     private const long ReservePagesMin = 32;    // enough for a few root-to-leaf paths
@@ -23,9 +23,9 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
     private long _checkedPages;
 
     /// <summary>The number of pages that the file may be truncated to.</summary>
-    public uint PagesKept => _reservePagesMax == 0
+    public uint PagesToKeep => _reservePagesMax == 0
         ? freeList.PageCount
-        : (uint)(freeList.PageCount + Math.Max(0, ReservePages + (_keepsHeadroom ? HeadroomPages : 0) + Growth - freeList.FreeCount));
+        : (uint)(freeList.PageCount + Math.Max(0, ReservePages + (_keepsHeadroom ? HeadroomPages : 0) + GrowthPages - freeList.FreeCount));
 
     /// <summary>Whether the last attempt to grow the file found the disk full.</summary>
     public bool IsDiskFull { get; private set; }
@@ -40,11 +40,11 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
 
     private long Available => AvailableIn(file.AllocatedPages);
 
-    private long Growth => Math.Min(Math.Max(16, freeList.PageCount / GrowthDivisor), GrowthBytesMax / file.PageSizeBytes);
+    private long GrowthPages => Math.Min(Math.Max(16, freeList.PageCount / GrowthDivisor), GrowthBytesMax / file.PageSizeBytes);
 
     /// <summary>The page count that the file should grow to, once half of the preallocated space is used. Otherwise 0.</summary>
-    public uint PagesWanted => _reservePagesMax > 0 && Available < ReservePages + Growth / 2
-        ? (uint)(file.AllocatedPages + ReservePages + Growth - Available)
+    public uint GrowthTarget => _reservePagesMax > 0 && Available < ReservePages + GrowthPages / 2
+        ? (uint)(file.AllocatedPages + ReservePages + GrowthPages - Available)
         : 0;
 
     /// <summary>Ensures that there is space to allocate and write a number of pages.</summary>
@@ -56,11 +56,13 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
         long missing = _reservePagesMax == 0 ? 0 : pages + ReservePages - Available;
         if (missing <= 0)
             return;
-        if (TryGrow(file.AllocatedPages + missing + Growth) || TryGrow(file.AllocatedPages + missing))
+        if (TryGrow(file.AllocatedPages + missing + GrowthPages) || TryGrow(file.AllocatedPages + missing))
             return;
         if (!fromReserve || pages > Available)
+        {
             throw new StorageFullException(
                 $"{file.Name}: the device has no room for {pages} more pages, in addition to the space reserved for deletions.");
+        }
     }
 
     /// <summary>Preallocates space, in addition to the reserve, for changes that were accepted but not applied yet.</summary>
@@ -71,7 +73,7 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
         long missing = _reservePagesMax == 0 ? 0 : ReservePages + HeadroomPages - AvailableIn(_checkedPages = file.AllocatedPages);
         if (missing <= 0)
             return true;
-        bool hasGrown = TryGrow(file.AllocatedPages + missing + Growth) || TryGrow(file.AllocatedPages + missing);
+        bool hasGrown = TryGrow(file.AllocatedPages + missing + GrowthPages) || TryGrow(file.AllocatedPages + missing);
         _checkedPages = file.AllocatedPages;
         return hasGrown;
     }
@@ -89,7 +91,7 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
         if (_reservePagesMax == 0 || first + length <= file.AllocatedPages || TryGrow(first + length))
             return first;
         for (uint page = first; page < first + length; page++)
-            freeList.PutBack(page);
+            freeList.Return(page);
         // Every free page must have space in the file.
         freeList.TrimTail();
         throw new StorageFullException($"{file.Name}: the device has no room for {length} consecutive pages.");

@@ -61,14 +61,14 @@ internal static class FreeListCodec
     /// <summary>Writes the chain into <paramref name="pages"/>, and returns the pointer to its head, or none if the chain is empty.</summary>
     public static PagePointer WriteChain(PageFile file, ReadOnlySpan<byte> payload, ReadOnlySpan<uint> pages)
     {
-        int room = file.PageSizeBytes - HeaderBytes;
-        Invariant.Check((long)room * pages.Length >= payload.Length);
+        int capacity = file.PageSizeBytes - HeaderBytes;
+        Invariant.Check((long)capacity * pages.Length >= payload.Length);
         PagePointer next = PagePointer.None;
         var page = new byte[file.PageSizeBytes];
         for (int i = pages.Length - 1; i >= 0; i--)
         {
-            ReadOnlySpan<byte> part = payload[Math.Min(payload.Length, i * room)..];
-            part = part[..Math.Min(part.Length, room)];
+            ReadOnlySpan<byte> part = payload[Math.Min(payload.Length, i * capacity)..];
+            part = part[..Math.Min(part.Length, capacity)];
             page.AsSpan().Clear();
             BinaryPrimitives.WriteUInt32LittleEndian(page, pages[i]);
             page[4] = Kind;

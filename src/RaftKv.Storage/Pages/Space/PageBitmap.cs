@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Pages;
 /// </summary>
 internal sealed class PageBitmap
 {
-    private const uint RunLengthsKnown = 64;
+    private const uint CachedRunLengths = 64;
 
     private ulong[] _words;
     private uint _lowest;      // no lower page is set
@@ -73,13 +73,13 @@ internal sealed class PageBitmap
     /// <summary>Returns the first later page whose bit differs from a page's bit, or the page count if there is none.</summary>
     public uint EndOfRun(uint page)
     {
-        ulong same = this[page] ? ulong.MaxValue : 0;
+        ulong fill = this[page] ? ulong.MaxValue : 0;
         uint words = (PageCount + 63) / 64;
         uint word = page >> 6;
-        ulong others = (_words[word] ^ same) & (ulong.MaxValue << (int)(page & 63));
-        while (others == 0 && ++word < words)
-            others = _words[word] ^ same;
-        return others == 0 ? PageCount : Math.Min(PageCount, word * 64 + (uint)BitOperations.TrailingZeroCount(others));
+        ulong differing = (_words[word] ^ fill) & (ulong.MaxValue << (int)(page & 63));
+        while (differing == 0 && ++word < words)
+            differing = _words[word] ^ fill;
+        return differing == 0 ? PageCount : Math.Min(PageCount, word * 64 + (uint)BitOperations.TrailingZeroCount(differing));
     }
 
     /// <summary>Takes the lowest set page; 0 when none is.</summary>
@@ -116,11 +116,11 @@ internal sealed class PageBitmap
     // Finds a run of free pages, starting where the last search for this length ended. Otherwise each large value would scan all gaps in the file.
     private uint FindRun(uint length, uint end)
     {
-        _lowestRuns ??= new uint[RunLengthsKnown + 1];
-        for (uint known = 1; _lowestSet != uint.MaxValue && known <= RunLengthsKnown; known++)
-            _lowestRuns[known] = Math.Min(_lowestRuns[known], _lowestSet - Math.Min(_lowestSet, known));
+        _lowestRuns ??= new uint[CachedRunLengths + 1];
+        for (uint runLength = 1; _lowestSet != uint.MaxValue && runLength <= CachedRunLengths; runLength++)
+            _lowestRuns[runLength] = Math.Min(_lowestRuns[runLength], _lowestSet - Math.Min(_lowestSet, runLength));
         _lowestSet = uint.MaxValue;
-        uint page = _lowestRuns[Math.Min(length, RunLengthsKnown)];
+        uint page = _lowestRuns[Math.Min(length, CachedRunLengths)];
         while (page < end)
         {
             uint next = EndOfRun(page);
@@ -128,7 +128,7 @@ internal sealed class PageBitmap
                 break;
             page = next;
         }
-        if (length <= RunLengthsKnown)
+        if (length <= CachedRunLengths)
             _lowestRuns[length] = page;
         return page;
     }

@@ -7,56 +7,56 @@ namespace RaftKv.Storage.Pages;
 /// The writer starts each batch, and any thread can wait for it.
 /// </summary>
 /// <remarks>
-/// A page with a write in flight is not reused (<see cref="Holds"/>). The writer may still change the page, in which case the write is ignored and
-/// the page stays dirty. A page also stays dirty if its write fails. The error is reported when a foreground write retries it.
+/// A page with a write in flight is not reused (<see cref="IsWriting"/>). The writer may still change the page, in which case the write is ignored
+/// and the page stays dirty. A page also stays dirty if its write fails. The error is reported when a foreground write retries it.
 /// </remarks>
 internal sealed unsafe class BackgroundPageWriter : IDisposable
 {
-    private readonly object _turn = new();
+    private readonly object _gate = new();
     private readonly PageFile _file;
-    private readonly PageCache _cache;
+    private readonly TreePageCache _cache;
     private readonly PageStaging _staging;
     private readonly List<uint> _pages = [];     // changed only by the writer, while no batch is in flight
     private Thread? _thread;
-    private uint _pagesWanted;
-    private (uint First, uint Last)? _writtenBack;
-    private long _done;
+    private uint _growthTarget;
+    private (uint First, uint Last)? _writeBackRange;
+    private long _batchesDone;
     private bool _hasFailed;
-    private ExceptionDispatchInfo? _defect;     // an unexpected error, rethrown to the writer because this thread has no caller
+    private ExceptionDispatchInfo? _unexpectedError;     // an unexpected error, rethrown to the writer because this thread has no caller
     private bool _isClosed;
 
-    public BackgroundPageWriter(PageFile file, PageCache cache)
+    public BackgroundPageWriter(PageFile file, TreePageCache cache)
     {
         _file = file;
         _cache = cache;
-        _staging = new PageStaging(file, cache.Seals.MarkAhead);
+        _staging = new PageStaging(file, cache.Checksums.MarkWrittenInBackground);
     }
 
     /// <summary>The number of batches started. Writer only.</summary>
-    public long Begun { get; private set; }
+    public long BatchesStarted { get; private set; }
 
     /// <summary>Whether a batch is in flight.</summary>
-    public bool IsBusy => Volatile.Read(ref _done) < Begun;
+    public bool IsBusy => Volatile.Read(ref _batchesDone) < BatchesStarted;
 
     /// <summary>Whether a page is in the batch in flight. Writer only.</summary>
-    public bool Holds(uint page) => IsBusy && _pages.BinarySearch(page) >= 0;
+    public bool IsWriting(uint page) => IsBusy && _pages.BinarySearch(page) >= 0;
 
     /// <summary>Starts a batch. No other batch may be in flight. Writer only, between two changes.</summary>
     /// <param name="pages">Dirty pages, in order.</param>
-    /// <param name="pagesWanted">The page count to grow the file to first, or 0 to keep its size.</param>
-    /// <param name="writtenBack">A range of pages to start writeback for. It must be null while a checkpoint is running.</param>
-    public void Begin(List<uint> pages, uint pagesWanted = 0, (uint First, uint Last)? writtenBack = null)
+    /// <param name="growthTarget">The page count to grow the file to first, or 0 to keep its size.</param>
+    /// <param name="writeBackRange">A range of pages to start writeback for. It must be null while a checkpoint is running.</param>
+    public void Begin(List<uint> pages, uint growthTarget = 0, (uint First, uint Last)? writeBackRange = null)
     {
         Invariant.Check(!IsBusy);
-        _defect?.Throw();
-        _cache.Dirty.Leave(pages);
-        lock (_turn)
+        _unexpectedError?.Throw();
+        _cache.Dirty.MarkBeingWritten(pages);
+        lock (_gate)
         {
             _pages.Clear();
             _pages.AddRange(pages);
-            (_pagesWanted, _writtenBack) = (pagesWanted, writtenBack);
-            Begun++;
-            Monitor.PulseAll(_turn);
+            (_growthTarget, _writeBackRange) = (growthTarget, writeBackRange);
+            BatchesStarted++;
+            Monitor.PulseAll(_gate);
         }
         if (_thread is not null)
             return;
@@ -68,12 +68,12 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     public bool HasFailed => Volatile.Read(ref _hasFailed);
 
     /// <summary>Waits until a batch and all earlier batches have finished.</summary>
-    public void Wait(long piece)
+    public void Wait(long batch)
     {
-        lock (_turn)
+        lock (_gate)
         {
-            while (_done < piece)
-                Monitor.Wait(_turn);
+            while (_batchesDone < batch)
+                Monitor.Wait(_gate);
         }
     }
 
@@ -81,19 +81,19 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     {
         while (true)
         {
-            lock (_turn)
+            lock (_gate)
             {
-                while (_done == Begun && !_isClosed)
-                    Monitor.Wait(_turn);
-                if (_done == Begun)
+                while (_batchesDone == BatchesStarted && !_isClosed)
+                    Monitor.Wait(_gate);
+                if (_batchesDone == BatchesStarted)
                     return;
             }
             bool isWritten = TryWrite();
-            lock (_turn)
+            lock (_gate)
             {
                 _hasFailed = !isWritten;
-                Volatile.Write(ref _done, _done + 1);
-                Monitor.PulseAll(_turn);
+                Volatile.Write(ref _batchesDone, _batchesDone + 1);
+                Monitor.PulseAll(_gate);
             }
         }
     }
@@ -102,9 +102,9 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     {
         try
         {
-            if (_pagesWanted > 0)
-                _file.Grow(_pagesWanted);
-            if (_writtenBack is var (first, last))
+            if (_growthTarget > 0)
+                _file.Grow(_growthTarget);
+            if (_writeBackRange is var (first, last))
                 _file.BeginWriteBack(first, last);
             Write();
             return true;
@@ -113,12 +113,12 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
         {
             _staging.Drop();
             if (exception is not StorageException)
-                _defect = ExceptionDispatchInfo.Capture(exception);
+                _unexpectedError = ExceptionDispatchInfo.Capture(exception);
             return false;
         }
         finally
         {
-            _cache.Dirty.TakeBack(_pages);
+            _cache.Dirty.RequeueUnwritten(_pages);
         }
     }
 
@@ -127,20 +127,20 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
         foreach (uint page in _pages)
         {
             NodePage copy = _staging.Stage(page);
-            Buffer.MemoryCopy(_cache.FrameOf(page), copy.At, _cache.PageSizeBytes, _cache.PageSizeBytes);
+            Buffer.MemoryCopy(_cache.FrameOf(page), copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
             // Skip the seal if the writer changed the page, because the copy may then be torn.
             if (_cache.Dirty.IsBeingWritten(page))
-                _cache.Seals.Seal(copy);
+                _cache.Checksums.Seal(copy);
         }
         _staging.Write();
     }
 
     public void Dispose()
     {
-        lock (_turn)
+        lock (_gate)
         {
             _isClosed = true;
-            Monitor.PulseAll(_turn);
+            Monitor.PulseAll(_gate);
         }
         _thread?.Join();
         _staging.Dispose();

@@ -9,17 +9,17 @@ internal sealed unsafe class PageSpiller : IDisposable
     private const int PagesMax = 256;
 
     // The size of one writeback of overflow runs. It is small, because a log flush may have to wait for it.
-    private const int RunBytesWrittenBackTogether = 256 << 10;
+    private const int RunWriteBackBytes = 256 << 10;
 
     private readonly PageFile _file;
-    private readonly PageCache _cache;
-    private readonly BackgroundPageWriter? _ahead;
-    private long _pagesRefused;      // the file's page count at the last attempt to grow it in the background
+    private readonly TreePageCache _cache;
+    private readonly BackgroundPageWriter? _background;
+    private long _pagesAtLastGrow;      // the file's page count at the last attempt to grow it in the background
     private readonly PageStaging _staging;
     private readonly List<uint> _pages = [];
-    private readonly List<uint> _full = [];
-    private readonly List<uint> _piece = [];
-    private List<(uint First, uint Last)> _onTheirWay = [];
+    private readonly List<uint> _fullPages = [];
+    private readonly List<uint> _batch = [];
+    private List<(uint First, uint Last)> _writtenRanges = [];
 
     // The page range of the overflow runs that are only in the system's cache. The next field counts their pages.
     private (uint First, uint Last) _runs;
@@ -28,68 +28,68 @@ internal sealed unsafe class PageSpiller : IDisposable
     /// <summary>Creates a spiller.</summary>
     /// <param name="file">The file.</param>
     /// <param name="cache">The cache.</param>
-    /// <param name="ahead">The background writer, which is used while memory suffices. Null to write synchronously.</param>
-    public PageSpiller(PageFile file, PageCache cache, BackgroundPageWriter? ahead)
+    /// <param name="background">The background writer, which is used while memory suffices. Null to write synchronously.</param>
+    public PageSpiller(PageFile file, TreePageCache cache, BackgroundPageWriter? background)
     {
         _file = file;
         _cache = cache;
-        _ahead = ahead;
-        _staging = new PageStaging(file, cache.Seals.MarkSpilled);
+        _background = background;
+        _staging = new PageStaging(file, cache.Checksums.MarkSpilled);
     }
 
     /// <summary>
     /// Queues a page that was filled sequentially and is unlikely to change. Writing it early frees memory for other pages, and shortens the next
     /// checkpoint.
     /// </summary>
-    public void AddFull(uint page) => _full.Add(page);
+    public void AddFull(uint page) => _fullPages.Add(page);
 
     /// <summary>Writes some pages if too many are dirty, and writes full pages once enough of them are queued.</summary>
     /// <param name="checkpointing">The newest transaction in the running checkpoint, which writes its own pages. 0 if none is running.</param>
-    public void MakeRoom(long checkpointing)
+    public void SpillIfNeeded(long checkpointing)
     {
-        if (_ahead is { IsBusy: true })
+        if (_background is { IsBusy: true })
         {
-            if (!_cache.Dirty.AreTooMany)
+            if (!_cache.Dirty.IsOverLimit)
                 return;
-            Settle();
+            WaitForWrites();
         }
         // Full pages can wait during a checkpoint, because the device is busy and writes to the file would block.
-        if (_full.Count >= PagesMax && checkpointing == 0)
+        if (_fullPages.Count >= PagesMax && checkpointing == 0)
             WriteFull();
-        if (_ahead is null ? !_cache.Dirty.AreTooMany : _ahead.IsBusy || !_cache.Dirty.AreMany)
+        if (_background is null ? !_cache.Dirty.IsOverLimit : _background.IsBusy || !_cache.Dirty.IsNearLimit)
             return;
         _pages.Clear();
         _cache.Dirty.TakeSpillable(_pages, PagesMax, checkpointing);
         SortPages();
         // After a failed background write, write synchronously when too many pages are dirty, so that the writer gets the error.
-        if (_ahead is null || (_ahead.HasFailed && _cache.Dirty.AreTooMany))
+        if (_background is null || (_background.HasFailed && _cache.Dirty.IsOverLimit))
             Write();
         else if (_pages.Count > 0)
-            _ahead.Begin(_pages);
+            _background.Begin(_pages);
     }
 
     /// <summary>The number of background batches started. Writer only.</summary>
-    public long Begun => _ahead?.Begun ?? 0;
+    public long BatchesStarted => _background?.BatchesStarted ?? 0;
 
     /// <summary>Whether a page has a background write in flight. Writer only.</summary>
-    public bool Holds(uint page) => _ahead is not null && _ahead.Holds(page);
+    public bool IsWriting(uint page) => _background is not null && _background.IsWriting(page);
 
     /// <summary>Waits until the given number of background batches have finished.</summary>
-    public void WaitFor(long begun) => _ahead?.Wait(begun);
+    public void WaitFor(long batch) => _background?.Wait(batch);
 
     /// <summary>Waits until no background write is in flight. Writer only.</summary>
-    public void Settle() => WaitFor(Begun);
+    public void WaitForWrites() => WaitFor(BatchesStarted);
 
     /// <summary>Grows the file in the background before the space is needed. Writer only.</summary>
     /// <param name="pages">The target page count, or 0 if the file is large enough.</param>
-    public void GrowAhead(uint pages)
+    public void GrowInBackground(uint pages)
     {
-        long there = _file.AllocatedPages;
-        if (pages == 0 || _ahead is null || _ahead.IsBusy || there == _pagesRefused)
+        long allocated = _file.AllocatedPages;
+        if (pages == 0 || _background is null || _background.IsBusy || allocated == _pagesAtLastGrow)
             return;
-        _pagesRefused = there;
+        _pagesAtLastGrow = allocated;
         _pages.Clear();
-        _ahead.Begin(_pages, pages);
+        _background.Begin(_pages, pages);
     }
 
     /// <summary>Notes that a large value was written to pages of its own. Writer only.</summary>
@@ -104,17 +104,17 @@ internal sealed unsafe class PageSpiller : IDisposable
     /// Starts background writeback of large values, a little at a time. Otherwise the checkpoint's flush would write them all at once, and block
     /// every log flush. Writer only.
     /// </summary>
-    /// <param name="checkpointing">As for <see cref="MakeRoom"/>.</param>
+    /// <param name="checkpointing">As for <see cref="SpillIfNeeded"/>.</param>
     /// <remarks>
     /// The kernel reports a failed write only once, so this must not run concurrently with a checkpoint's flush. It does not start during a
     /// checkpoint, and a checkpoint first waits for any writeback that has started.
     /// </remarks>
     public void WriteBackRuns(long checkpointing)
     {
-        if (_runPages * _file.PageSizeBytes < RunBytesWrittenBackTogether || checkpointing != 0 || _ahead is not { IsBusy: false })
+        if (_runPages * _file.PageSizeBytes < RunWriteBackBytes || checkpointing != 0 || _background is not { IsBusy: false })
             return;
         _pages.Clear();
-        _ahead.Begin(_pages, writtenBack: _runs);
+        _background.Begin(_pages, writeBackRange: _runs);
         _runPages = 0;
     }
 
@@ -124,23 +124,23 @@ internal sealed unsafe class PageSpiller : IDisposable
     /// </summary>
     public IReadOnlyList<(uint First, uint Last)> TakeWritten()
     {
-        List<(uint First, uint Last)> written = _onTheirWay;
-        _onTheirWay = [];
+        List<(uint First, uint Last)> written = _writtenRanges;
+        _writtenRanges = [];
         return written;
     }
 
     private void WriteFull()
     {
-        _piece.Clear();
-        _piece.AddRange(_full[..PagesMax]);
-        _full.RemoveRange(0, PagesMax);
+        _batch.Clear();
+        _batch.AddRange(_fullPages[..PagesMax]);
+        _fullPages.RemoveRange(0, PagesMax);
         _pages.Clear();
-        _cache.Dirty.ListDirty(_piece, _pages, checkpointing: 0);
+        _cache.Dirty.ListDirty(_batch, _pages, checkpointing: 0);
         SortPages();
         try
         {
-            if (_ahead is not null)
-                _ahead.Begin(_pages);
+            if (_background is not null)
+                _background.Begin(_pages);
             else
                 Write();
         }
@@ -151,7 +151,7 @@ internal sealed unsafe class PageSpiller : IDisposable
             return;
         }
         if (_pages.Count > 0)
-            _onTheirWay.Add((_pages[0], _pages[^1]));
+            _writtenRanges.Add((_pages[0], _pages[^1]));
     }
 
     // Sorts the pages and removes duplicates. A page that was freed and reallocated is listed twice.
@@ -172,15 +172,15 @@ internal sealed unsafe class PageSpiller : IDisposable
         foreach (uint page in _pages)
         {
             NodePage copy = _staging.Stage(page);
-            Buffer.MemoryCopy(_cache.FrameOf(page), copy.At, _cache.PageSizeBytes, _cache.PageSizeBytes);
-            _cache.Seals.Seal(copy);
+            Buffer.MemoryCopy(_cache.FrameOf(page), copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
+            _cache.Checksums.Seal(copy);
         }
         _staging.Write();
     }
 
     public void Dispose()
     {
-        _ahead?.Dispose();
+        _background?.Dispose();
         _staging.Dispose();
     }
 }

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>Combines consecutive pages into one write.</summary>
-internal sealed unsafe class PageStaging(PageFile file, Action<uint, uint>? written = null) : IDisposable
+internal sealed unsafe class PageStaging(PageFile file, Action<uint, uint>? onWritten = null) : IDisposable
 {
     private const int StagingBytes = 1 << 20;
 
@@ -34,7 +34,7 @@ internal sealed unsafe class PageStaging(PageFile file, Action<uint, uint>? writ
         var bytes = new ReadOnlySpan<byte>(_staging, count * file.PageSizeBytes);
         file.Write(_first, bytes);
         for (int i = 0; i < count; i++)
-            written?.Invoke(_first + (uint)i, PageChecksum.Of(bytes.Slice(i * file.PageSizeBytes, file.PageSizeBytes)));
+            onWritten?.Invoke(_first + (uint)i, PageChecksum.Of(bytes.Slice(i * file.PageSizeBytes, file.PageSizeBytes)));
     }
 
     /// <summary>Discards the staged pages, of which the last may be incomplete.</summary>

@@ -9,26 +9,27 @@ namespace RaftKv.Storage.Trees;
 /// Published pages never change, so a checkpoint is just another reader, which writes the dirty pages under its root. After a failed flush the disk's
 /// state is unknown, so the store rejects writes and checkpoints until it is reopened.
 /// </remarks>
-internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShrinker shrinker, MetaPage meta, List<uint> freeListPages) : IDisposable
+internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeShrinker shrinker, MetaPage meta, List<uint> freeListPages)
+    : IDisposable
 {
     // Work that blocks the writer is split into slices of well under a millisecond. A waiting writer runs between slices.
-    private const long BytesCutPerSlice = 1 << 20;
-    private const int LeavesAgedPerSlice = 512;
+    private const long BytesTruncatedPerSlice = 1 << 20;
+    private const int LeavesPrunedPerSlice = 512;
 
-    // While the store is being written to, the file is truncated only if the excess is more than 1/CutShareMin of the size to keep.
-    private const int CutShareMin = 8;
+    // While the store is being written to, the file is truncated only if the excess is more than 1/TruncateShareMin of the size to keep.
+    private const int TruncateShareMin = 8;
 
-    private const int PaceMillisecondsMax = 20;
+    private const int ThrottleMillisecondsMax = 20;
 
     private readonly SemaphoreSlim _checkpointing = new(1, 1);
-    private readonly CheckpointWriter _checkpointWriter =
+    private readonly TreeCheckpointWriter _checkpointWriter =
         new(store.File, store.Cache, new PageReader(store.Cache, store.Readers, store.Readers.Acquire()));
     private MetaPage _meta = meta;
     private List<uint> _freeListPages = freeListPages;
-    private ReplayCost _inCheckpoint;      // the replay work that the running checkpoint will save
+    private ReplayCost _costInCheckpoint;      // the replay work that the running checkpoint will save
     private long _pagesReplaced;           // since the newest checkpoint
     private long _replacedInCheckpoint;    // the pages replaced before the running checkpoint began
-    private long _bytesToPace;
+    private long _bytesToThrottle;
 
     /// <summary>The newest durable checkpoint.</summary>
     public MetaPage Durable => Volatile.Read(ref _meta);
@@ -43,21 +44,21 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     public void Suspend()
     {
         _checkpointing.Wait();
-        writing.Enter();
+        writeLock.Enter();
     }
 
     public void Resume()
     {
-        writing.Leave();
+        writeLock.Leave();
         _checkpointing.Release();
     }
 
     /// <summary>Counts a transaction that was published. Writer only.</summary>
-    public void NoteCommit(TreeTransaction transaction)
+    public void OnCommit(TreeTransaction transaction)
     {
-        SinceDurable += transaction.Work;
+        SinceDurable += transaction.Cost;
         _pagesReplaced += transaction.OldPages;
-        _bytesToPace += transaction.Work.InBytes(store.PageSizeBytes);
+        _bytesToThrottle += transaction.Cost.InBytes(store.PageSizeBytes);
     }
 
     /// <summary>
@@ -68,14 +69,14 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     /// The size at which a checkpoint is due, as <see cref="ReplayCost.InBytes"/>. Throttling starts at 1.5 times this size, or overwrites would be
     /// throttled most of the time.
     /// </param>
-    public void Pace(long bytesMax)
+    public void Throttle(long bytesMax)
     {
         bool isBehind = store.CheckpointingTransaction != 0
-            && (SinceDurable - _inCheckpoint).InBytes(store.PageSizeBytes) > bytesMax + bytesMax / 2;
-        long milliseconds = isBehind ? Math.Min(_bytesToPace * 1000 / bytesMax, PaceMillisecondsMax) : 0;
+            && (SinceDurable - _costInCheckpoint).InBytes(store.PageSizeBytes) > bytesMax + bytesMax / 2;
+        long milliseconds = isBehind ? Math.Min(_bytesToThrottle * 1000 / bytesMax, ThrottleMillisecondsMax) : 0;
         if (isBehind && milliseconds == 0)
             return;
-        _bytesToPace = 0;
+        _bytesToThrottle = 0;
         if (milliseconds > 0 && _checkpointing.Wait((int)milliseconds))
             _checkpointing.Release();
     }
@@ -88,13 +89,13 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
         {
             if (store.Failure is null && !store.IsClosed && store.Current.Transaction == store.DurableTransaction)
             {
-                GiveBackSpace(isWrittenTo: false);    // readers may have blocked this at the last checkpoint
+                ReleaseSpace(isUnderLoad: false);    // readers may have blocked this at the last checkpoint
                 return;
             }
-            FrozenState frozen = Freeze();
+            CheckpointInput frozen = Freeze();
             try
             {
-                WriteOrGiveBack(frozen);
+                WriteOrReturnPages(frozen);
                 Complete(frozen);
             }
             catch (Exception exception) when (exception is not (StorageFullException or StorageBusyException))
@@ -113,9 +114,9 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     public void Dispose() => _checkpointWriter.Dispose();
 
     // Captures the root and its free pages between two transactions, and allocates the pages for the new free list.
-    private FrozenState Freeze()
+    private CheckpointInput Freeze()
     {
-        writing.Enter();
+        writeLock.Enter();
         try
         {
             store.ThrowIfUnusable();
@@ -123,9 +124,9 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
             foreach (uint page in _freeListPages)
                 free.Set(page);
             // Allocating a page can split a run of the free list, which adds at most two five-byte numbers.
-            int room = store.PageSizeBytes - FreeListCodec.HeaderBytes;
+            int capacity = store.PageSizeBytes - FreeListCodec.HeaderBytes;
             int listBytes = FreeListCodec.Encode(free).Length;
-            int count = (listBytes + 10 + room - 11) / (room - 10);
+            int count = (listBytes + 10 + capacity - 11) / (capacity - 10);
             store.Space.Ensure((uint)count, fromReserve: true);
             var pages = new List<uint>(count);
             while (pages.Count < count)
@@ -138,18 +139,19 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
             free.Grow(store.FreeList.PageCount);
             store.FrozenTransaction = store.Current.Transaction;
             store.CheckpointingTransaction = store.FrozenTransaction;
-            _inCheckpoint = SinceDurable;
+            _costInCheckpoint = SinceDurable;
             _replacedInCheckpoint = _pagesReplaced;
-            store.Cache.Dirty.LeaveToCheckpoint();
-            return new FrozenState(store.Current, free, pages, store.FreeList.PageCount, store.Spiller.TakeWritten(), store.Spiller.Begun);
+            store.Cache.Dirty.AssignToCheckpoint();
+            return new CheckpointInput(
+                store.Current, free, pages, store.FreeList.PageCount, store.Spiller.TakeWritten(), store.Spiller.BatchesStarted);
         }
         finally
         {
-            writing.Leave();
+            writeLock.Leave();
         }
     }
 
-    private void WriteOrGiveBack(FrozenState frozen)
+    private void WriteOrReturnPages(CheckpointInput frozen)
     {
         try
         {
@@ -157,45 +159,46 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
         }
         catch (StorageException exception) when (exception is StorageFullException or StorageBusyException)
         {
-            GiveBack(frozen.FreeListPages);
+            ReturnPages(frozen.FreeListPages);
             throw;
         }
     }
 
-    private void Write(FrozenState frozen)
+    private void Write(CheckpointInput frozen)
     {
-        store.Spiller.WaitFor(frozen.Ahead);     // avoids writing the same pages twice; also see PageSpiller.WriteBackRuns
+        store.Spiller.WaitFor(frozen.LastBackgroundBatch);     // avoids writing the same pages twice; also see PageSpiller.WriteBackRuns
         Volatile.Write(ref _meta, _checkpointWriter.Write(frozen, _meta.Sequence + 1));
     }
 
-    private void Complete(FrozenState frozen)
+    private void Complete(CheckpointInput frozen)
     {
-        writing.InSlices(() => Adopt(frozen));
-        writing.InSlices(() => store.Cache.Dirty.SiftLeftOver(StorePages.PagesReclaimedPerSlice));
+        writeLock.RunInSlices(() => MarkDurable(frozen));
+        writeLock.RunInSlices(() => store.Cache.Dirty.PruneLeftOver(StorePages.PagesReclaimedPerSlice));
         uint[] roots = [.. frozen.State.Trees.Select(tree => tree.Root.Page)];
         uint leaf = 0;
-        writing.InSlices(() => store.Cache.Seals.Age(
-            ref leaf, LeavesAgedPerSlice, store.Readers.OldestSnapshot(frozen.State.Transaction) >= frozen.State.Transaction, roots));
-        GiveBackSpace(isWrittenTo: store.Current.Transaction > frozen.State.Transaction);
+        writeLock.RunInSlices(() => store.Cache.Checksums.Prune(
+            ref leaf, LeavesPrunedPerSlice, store.Readers.OldestSnapshot(frozen.State.Transaction) >= frozen.State.Transaction, roots));
+        ReleaseSpace(isUnderLoad: store.Current.Transaction > frozen.State.Transaction);
     }
 
-    private void GiveBackSpace(bool isWrittenTo)
+    private void ReleaseSpace(bool isUnderLoad)
     {
-        writing.InSlices(store.Reclaim);
-        writing.InSlices(TrimTail);
+        writeLock.RunInSlices(store.Reclaim);
+        writeLock.RunInSlices(TrimTail);
         // No durable root reaches the free pages at the end, so the file can be truncated. Under load, keep a small excess. Otherwise the next puts
         // would grow the file again, and the writer would wait for the device both times.
-        writing.InSlices(() => store.File.AllocatedPages > store.Space.PagesKept + (isWrittenTo ? store.Space.PagesKept / CutShareMin : 0)
-            && store.File.CutTo(store.Space.PagesKept, BytesCutPerSlice));
+        writeLock.RunInSlices(
+            () => store.File.AllocatedPages > store.Space.PagesToKeep + (isUnderLoad ? store.Space.PagesToKeep / TruncateShareMin : 0)
+            && store.File.TruncateToward(store.Space.PagesToKeep, BytesTruncatedPerSlice));
     }
 
-    private bool Adopt(FrozenState frozen)
+    private bool MarkDurable(CheckpointInput frozen)
     {
         store.DurableTransaction = frozen.State.Transaction;
-        shrinker.NoteCheckpoint(_replacedInCheckpoint, _inCheckpoint.Bytes);
+        shrinker.OnCheckpoint(_replacedInCheckpoint, _costInCheckpoint.Bytes);
         _pagesReplaced -= _replacedInCheckpoint;
-        SinceDurable -= _inCheckpoint;
-        _inCheckpoint = default;
+        SinceDurable -= _costInCheckpoint;
+        _costInCheckpoint = default;
         // The old free list's pages wait for one more checkpoint, because a backup may be reading the checkpoint that they belong to.
         store.FreeList.AddFreed(frozen.State.Transaction + 1, _freeListPages, inCheckpoint: true);
         _freeListPages = frozen.FreeListPages;
@@ -208,17 +211,17 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
         return false;
     }
 
-    private void GiveBack(List<uint> pages)
+    private void ReturnPages(List<uint> pages)
     {
-        writing.Enter();
+        writeLock.Enter();
         try
         {
             foreach (uint page in pages)
-                store.FreeList.PutBack(page);
+                store.FreeList.Return(page);
         }
         finally
         {
-            writing.Leave();
+            writeLock.Leave();
         }
     }
 }

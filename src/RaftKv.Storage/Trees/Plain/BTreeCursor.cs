@@ -15,7 +15,7 @@ public sealed class BTreeCursor
     private readonly PageReader _reader;
     private readonly TreeCursor _cursor;
     private byte[] _key = new byte[64];
-    private byte[] _large = [];
+    private byte[] _valueBuffer = [];
 
     internal BTreeCursor(PageFile file, PageReader reader, PagePointer root)
     {
@@ -48,7 +48,7 @@ public sealed class BTreeCursor
     }
 
     /// <summary>The value as it is stored: when <paramref name="isRun"/>, it ends with a <see cref="RunReference"/>.</summary>
-    internal ReadOnlySpan<byte> Stored(out bool isRun)
+    internal ReadOnlySpan<byte> GetStoredBytes(out bool isRun)
     {
         NodePage page = Entry(out int index);
         isRun = (page.ValueInfo(index) & NodePage.RunFlag) != 0;
@@ -62,8 +62,8 @@ public sealed class BTreeCursor
         try
         {
             bool found = _cursor.SeekAtLeast(key);
-            _cursor.ExpectNext();
-            return Rest(found);
+            _cursor.PrefetchNext();
+            return EndMove(found);
         }
         catch
         {
@@ -78,7 +78,7 @@ public sealed class BTreeCursor
         _reader.Pin();
         try
         {
-            return Rest(_cursor.SeekAtMost(key));
+            return EndMove(_cursor.SeekAtMost(key));
         }
         catch
         {
@@ -91,14 +91,14 @@ public sealed class BTreeCursor
     public bool SeekFirst()
     {
         _reader.Pin();
-        return Rest(_cursor.SeekFirst());
+        return EndMove(_cursor.SeekFirst());
     }
 
     /// <summary>Moves to the last key.</summary>
     public bool SeekLast()
     {
         _reader.Pin();
-        return Rest(_cursor.SeekLast());
+        return EndMove(_cursor.SeekLast());
     }
 
     /// <summary>Moves to the next key. Returns false after the last key.</summary>
@@ -106,7 +106,7 @@ public sealed class BTreeCursor
     {
         int version = _reader.Version;
         bool found = _cursor.MoveNext();
-        return _reader.Version == version ? found : Rest(found);
+        return _reader.Version == version ? found : EndMove(found);
     }
 
     /// <summary>Moves to the previous key. Returns false before the first key.</summary>
@@ -114,7 +114,7 @@ public sealed class BTreeCursor
     {
         int version = _reader.Version;
         bool found = _cursor.MovePrevious();
-        return _reader.Version == version ? found : Rest(found);
+        return _reader.Version == version ? found : EndMove(found);
     }
 
     private NodePage Entry(out int index)
@@ -125,15 +125,15 @@ public sealed class BTreeCursor
             throw new InvalidOperationException("The cursor is not positioned on an entry.");
         _reader.Pin();
         NodePage page = _cursor.Entry(out index);
-        _reader.Rest(page);
+        _reader.UnpinExcept(page);
         return page;
     }
 
     // Ends the access of a move, and keeps the current entry's page pinned.
-    private bool Rest(bool found)
+    private bool EndMove(bool found)
     {
         if (found)
-            _reader.Rest(_cursor.Entry(out _));
+            _reader.UnpinExcept(_cursor.Entry(out _));
         else
             _reader.Unpin();
         return found;
@@ -142,9 +142,9 @@ public sealed class BTreeCursor
     private ReadOnlySpan<byte> ReadRun(ReadOnlySpan<byte> reference)
     {
         int length = TreeValue.Length(reference, isRun: true);
-        if (_large.Length < length)
-            _large = new byte[length];
-        _file.ReadRun(RunReference.FromEnd(reference), _large);
-        return _large.AsSpan(0, length);
+        if (_valueBuffer.Length < length)
+            _valueBuffer = new byte[length];
+        _file.ReadRun(RunReference.FromEnd(reference), _valueBuffer);
+        return _valueBuffer.AsSpan(0, length);
     }
 }

@@ -11,7 +11,7 @@ namespace RaftKv.Storage.Trees;
 internal sealed class TreeCursor(PageReader reader, PagePointer root)
 {
     private const int DepthMax = 32;
-    private const int CellsExpectedMax = 32;
+    private const int PrefetchCellsMax = 32;
 
     private readonly PagePointer[] _pages = new PagePointer[DepthMax];
     private readonly int[] _indexes = new int[DepthMax];
@@ -20,7 +20,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     private int _depth;
     private int _index;
     private int _count;
-    private bool _isLost;      // the last move threw an exception
+    private bool _hasMoveFailed;      // the last move threw an exception
 
     /// <summary>Whether the addresses found for the current entry are still valid.</summary>
     public bool IsCurrent => _version == reader.Version;
@@ -54,40 +54,40 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     /// <summary>Moves to the first entry whose key is not below <paramref name="key"/>.</summary>
     public bool SeekAtLeast(ReadOnlySpan<byte> key)
     {
-        if (!Descend(key, Edge.Key))
+        if (!Descend(key, SeekMode.Key))
             return false;
-        Stand(_leaf.LowerBound(key, reader.File, out _));
+        PositionAt(_leaf.LowerBound(key, reader.File, out _));
         return _index < _count || NextLeaf();
     }
 
     /// <summary>Moves to the last entry whose key is not above <paramref name="key"/>.</summary>
     public bool SeekAtMost(ReadOnlySpan<byte> key)
     {
-        if (!Descend(key, Edge.Key))
+        if (!Descend(key, SeekMode.Key))
             return false;
-        Stand(_leaf.LowerBound(key, reader.File, out bool found));
+        PositionAt(_leaf.LowerBound(key, reader.File, out bool found));
         return found || MovePrevious();
     }
 
-    public bool SeekFirst() => Descend(default, Edge.First) && Stand(0);
+    public bool SeekFirst() => Descend(default, SeekMode.First) && PositionAt(0);
 
-    public bool SeekLast() => Descend(default, Edge.Last) && Stand(_count - 1);
+    public bool SeekLast() => Descend(default, SeekMode.Last) && PositionAt(_count - 1);
 
     public bool MoveNext()
     {
         if (!IsValid)
-            return StaysOut();
+            return MoveWhileInvalid();
         return ++_index < _count || NextLeaf();
     }
 
     public bool MovePrevious()
     {
         if (!IsValid)
-            return StaysOut();
+            return MoveWhileInvalid();
         return --_index >= 0 || PreviousLeaf();
     }
 
-    private enum Edge
+    private enum SeekMode
     {
         Key,
         First,
@@ -95,51 +95,51 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     }
 
     // Invalidates the position until the move completes.
-    private void Leave()
+    private void BeginMove()
     {
         IsValid = false;
-        _isLost = true;
+        _hasMoveFailed = true;
     }
 
-    private bool Stand(int index)
+    private bool PositionAt(int index)
     {
         _index = index;
-        _isLost = false;
+        _hasMoveFailed = false;
         return IsValid = true;
     }
 
-    private bool RunOut() => _isLost = false;
+    private bool ReachEnd() => _hasMoveFailed = false;
 
-    private bool StaysOut()
-        => _isLost ? throw new InvalidOperationException("The last move of this cursor failed, so it has no position; seek again.") : false;
+    private bool MoveWhileInvalid()
+        => _hasMoveFailed ? throw new InvalidOperationException("The last move of this cursor failed, so it has no position; seek again.") : false;
 
-    private bool Descend(ReadOnlySpan<byte> key, Edge edge)
+    private bool Descend(ReadOnlySpan<byte> key, SeekMode mode)
     {
-        Leave();
+        BeginMove();
         _depth = 0;
         if (root.IsNone)
-            return RunOut();
+            return ReachEnd();
         _pages[0] = root;
-        Fall(0, key, edge);
+        DescendFrom(0, key, mode);
         return true;
     }
 
     // Descends from the page at a depth to a leaf, by key or along the first or last edge.
-    private void Fall(int depth, ReadOnlySpan<byte> key, Edge edge)
+    private void DescendFrom(int depth, ReadOnlySpan<byte> key, SeekMode mode)
     {
         NodePage page = reader.Get(_pages[depth]);
         while (!page.IsLeaf)
         {
             Invariant.Check(depth + 1 < DepthMax);
-            int index = edge switch
+            int index = mode switch
             {
-                Edge.Key => page.FindChild(key, reader.File),
-                Edge.First => 0,
+                SeekMode.Key => page.FindChild(key, reader.File),
+                SeekMode.First => 0,
                 _ => page.Count - 1,
             };
             _indexes[depth] = index;
             _pages[++depth] = page.Child(index);
-            page = TreeReader.Step(reader, page, index);
+            page = TreeReader.GetChild(reader, page, index);
         }
         _depth = depth;
         SetLeaf(page);
@@ -161,7 +161,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
 
     private bool NextLeaf()
     {
-        Leave();
+        BeginMove();
         reader.Pin();
         for (int depth = _depth - 1; depth >= 0; depth--)
         {
@@ -170,17 +170,17 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
                 continue;
             int index = ++_indexes[depth];
             _pages[depth + 1] = page.Child(index);
-            Fall(depth + 1, default, Edge.First);
+            DescendFrom(depth + 1, default, SeekMode.First);
             if (depth == _depth - 1 && index + 1 < page.Count)
                 reader.Cache.Prefetch(page.Child(index + 1));
             PrefetchCells(0);
-            return Stand(0);
+            return PositionAt(0);
         }
-        return RunOut();
+        return ReachEnd();
     }
 
     /// <summary>Prefetches the entries after the current entry.</summary>
-    public void ExpectNext()
+    public void PrefetchNext()
     {
         if (!IsValid || !IsCurrent)
             return;
@@ -193,11 +193,11 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
             reader.Cache.Prefetch(parent.Child(next));
     }
 
-    private void PrefetchCells(int from) => _leaf.PrefetchCells(from, Math.Min(_count, from + CellsExpectedMax));
+    private void PrefetchCells(int from) => _leaf.PrefetchCells(from, Math.Min(_count, from + PrefetchCellsMax));
 
     private bool PreviousLeaf()
     {
-        Leave();
+        BeginMove();
         reader.Pin();
         for (int depth = _depth - 1; depth >= 0; depth--)
         {
@@ -205,9 +205,9 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
                 continue;
             NodePage page = reader.Get(_pages[depth]);
             _pages[depth + 1] = page.Child(--_indexes[depth]);
-            Fall(depth + 1, default, Edge.Last);
-            return Stand(_count - 1);
+            DescendFrom(depth + 1, default, SeekMode.Last);
+            return PositionAt(_count - 1);
         }
-        return RunOut();
+        return ReachEnd();
     }
 }

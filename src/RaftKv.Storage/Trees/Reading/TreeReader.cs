@@ -17,7 +17,7 @@ internal static class TreeReader
         isRun = false;
         if (root.IsNone)
             return false;
-        NodePage page = Leaf(reader, root, key);
+        NodePage page = FindLeaf(reader, root, key);
         int index = page.LowerBound(key, reader.File, out bool found);
         if (!found)
             return false;
@@ -27,16 +27,16 @@ internal static class TreeReader
     }
 
     /// <summary>Returns the leaf whose range contains a key. The tree must not be empty.</summary>
-    public static NodePage Leaf(PageReader reader, PagePointer root, ReadOnlySpan<byte> key)
+    public static NodePage FindLeaf(PageReader reader, PagePointer root, ReadOnlySpan<byte> key)
     {
         NodePage page = reader.Get(root);
         while (!page.IsLeaf)
-            page = Step(reader, page, page.FindChild(key, reader.File));
+            page = GetChild(reader, page, page.FindChild(key, reader.File));
         return page;
     }
 
     /// <summary>Descends one level. It checks that the level decreases by one, so that damaged pointers cannot cause a cycle.</summary>
-    public static NodePage Step(PageReader reader, NodePage page, int index)
+    public static NodePage GetChild(PageReader reader, NodePage page, int index)
     {
         NodePage child = reader.Get(page.Child(index));
         Invariant.Check(child.Level == page.Level - 1);
@@ -55,7 +55,7 @@ internal static class TreeReader
             int index = page.FindChild(key, reader.File);
             for (int i = 0; i < index; i++)
                 rank += page.ChildCount(i);
-            page = Step(reader, page, index);
+            page = GetChild(reader, page, index);
         }
         return rank + page.LowerBound(key, reader.File, out _);
     }

@@ -5,9 +5,9 @@ namespace RaftKv.Storage.Trees;
 /// <summary>The lists of pages that a transaction touches. The next transaction reuses them, to reduce garbage.</summary>
 internal sealed class TransactionPages
 {
-    private const int CapacityKept = 64 << 10;
+    private const int RetainedCapacity = 64 << 10;
 
-    public List<uint> Made { get; } = [];
+    public List<uint> Created { get; } = [];
 
     /// <summary>New branches whose child pointers may predate the newest checkpoint.</summary>
     public List<uint> Unsealed { get; } = [];
@@ -25,7 +25,7 @@ internal sealed class TransactionPages
     /// <summary>Clears the lists, and releases the memory that only a very large transaction needs.</summary>
     public void Clear()
     {
-        Clear(Made);
+        Clear(Created);
         Clear(Unsealed);
         Clear(FreedDurable);
         Clear(FreedVolatile);
@@ -37,7 +37,7 @@ internal sealed class TransactionPages
     private static void Clear<T>(List<T> pages)
     {
         pages.Clear();
-        if (pages.Capacity > CapacityKept)
-            pages.Capacity = CapacityKept;
+        if (pages.Capacity > RetainedCapacity)
+            pages.Capacity = RetainedCapacity;
     }
 }

@@ -13,7 +13,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
 {
     private long _oldPages;     // checkpointed pages that were replaced, or read for a put
     private bool _usesReserve;
-    private bool _isHalfDone;
+    private bool _isChangeIncomplete;
 
     /// <summary>The transaction's number. Each page records the number of the transaction that created it.</summary>
     public long Number { get; } = basis.Transaction + 1;
@@ -23,7 +23,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
     public long[] Marks { get; } = (long[])basis.Marks.Clone();
 
-    public List<uint> Made => pages.Made;
+    public List<uint> Created => pages.Created;
 
     /// <summary>
     /// New branches whose child pointers may predate the newest checkpoint, because they were rebuilt or copied from a checkpointed page. Copies of
@@ -44,7 +44,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     public List<uint> FreedYoungDurable => pages.FreedYoungDurable;
 
     /// <summary>The transaction that made the oldest of <see cref="FreedYoung"/> and <see cref="FreedYoungDurable"/>.</summary>
-    public long YoungMade { get; private set; } = long.MaxValue;
+    public long YoungCreatedIn { get; private set; } = long.MaxValue;
 
     /// <summary>Freed values whose fragments the commit removes. They are freed while another tree is being changed.</summary>
     public List<ValueReference> FreedFragments => pages.FreedFragments;
@@ -68,18 +68,18 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     public long OldPages => _oldPages;
 
     /// <summary>Whether this is a maintenance transaction that frees space. A replay does not repeat it.</summary>
-    public bool CanWait { get; set; }
+    public bool IsMaintenance { get; set; }
 
     /// <summary>The cost of replaying the transaction.</summary>
-    public ReplayCost Work => CanWait ? default : new ReplayCost(WrittenBytes, _oldPages);
+    public ReplayCost Cost => IsMaintenance ? default : new ReplayCost(WrittenBytes, _oldPages);
 
     /// <summary>Begins a change. Pages found during it stay at their addresses until <see cref="EndChange"/>.</summary>
     /// <param name="usesReserve">Whether the change may use the space reserved for deletions.</param>
-    /// <exception cref="InvalidOperationException">An earlier change failed. See <see cref="ThrowIfHalfDone"/>.</exception>
+    /// <exception cref="InvalidOperationException">An earlier change failed. See <see cref="ThrowIfChangeFailed"/>.</exception>
     public void BeginChange(bool usesReserve)
     {
-        ThrowIfHalfDone();
-        _isHalfDone = true;
+        ThrowIfChangeFailed();
+        _isChangeIncomplete = true;
         _usesReserve = usesReserve;
         Reader.Pin();
     }
@@ -88,14 +88,14 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     public void EndChange()
     {
         Reader.Unpin();
-        _isHalfDone = false;
+        _isChangeIncomplete = false;
     }
 
     /// <summary>Throws if a change failed partway. The trees may then be inconsistent, so they must not be read or committed.</summary>
     /// <exception cref="InvalidOperationException">A change failed, so the transaction can only be rolled back.</exception>
-    public void ThrowIfHalfDone()
+    public void ThrowIfChangeFailed()
     {
-        if (_isHalfDone)
+        if (_isChangeIncomplete)
             throw new InvalidOperationException("A change of this transaction failed halfway; dispose the transaction and begin another one.");
     }
 
@@ -109,7 +109,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     {
         store.Space.Ensure(1, _usesReserve);
         uint page = store.FreeList.Take();
-        Made.Add(page);
+        Created.Add(page);
         return page;
     }
 
@@ -119,7 +119,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         NodePage page = Reader.Get(pointer);
         if (page.Transaction == Number)
         {
-            Hold(pointer);
+            MarkDirty(pointer);
             return pointer;
         }
         NewPage(out PagePointer replacement);
@@ -131,31 +131,31 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     /// Makes a page writable (copy-on-write). Returns the page itself if this transaction created it, and otherwise a copy that replaces it.
     /// </summary>
     /// <remarks>An uncached page is read directly into the copy's frame, because only old readers will need the original.</remarks>
-    public NodePage Own(ref PagePointer pointer)
+    public NodePage MakeWritable(ref PagePointer pointer)
     {
-        byte* found = store.Cache.Find(pointer.Page);
-        NodePage page = new(found != null ? found : store.Cache.Read(pointer, Reader.Slot));
+        byte* cached = store.Cache.Find(pointer.Page);
+        NodePage page = new(cached != null ? cached : store.Cache.Read(pointer, Reader.Slot));
         if (page.Transaction == Number)
         {
-            if (found == null)
-                store.Cache.Link(pointer.Page, page.At);
-            return Hold(pointer);
+            if (cached == null)
+                store.Cache.Link(pointer.Page, page.Start);
+            return MarkDirty(pointer);
         }
         uint old = pointer.Page;
-        long made = page.Transaction;
-        NodePage copy = found != null ? Copy(page, out pointer) : Adopt(page, out pointer);
+        long createdIn = page.Transaction;
+        NodePage copy = cached != null ? Copy(page, out pointer) : Adopt(page, out pointer);
         copy.Number = pointer.Page;
         copy.Transaction = Number;
-        if (!copy.IsLeaf && made <= store.FrozenTransaction)
+        if (!copy.IsLeaf && createdIn <= store.FrozenTransaction)
             Unsealed.Add(pointer.Page);
-        Free(old, made);
+        Free(old, createdIn);
         return copy;
     }
 
     private NodePage Copy(NodePage page, out PagePointer pointer)
     {
         NodePage copy = NewPage(out pointer);
-        Buffer.MemoryCopy(page.At, copy.At, store.PageSizeBytes, store.PageSizeBytes);
+        Buffer.MemoryCopy(page.Start, copy.Start, store.PageSizeBytes, store.PageSizeBytes);
         return copy;
     }
 
@@ -167,47 +167,47 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         }
         catch
         {
-            store.Cache.Drop(read.At);
+            store.Cache.Drop(read.Start);
             throw;
         }
-        store.Cache.Adopt(pointer.Page, read.At);
+        store.Cache.Adopt(pointer.Page, read.Start);
         return read;
     }
 
     // Marks one of this transaction's pages as dirty before it is changed, and reloads it if it was spilled.
-    private NodePage Hold(PagePointer pointer)
+    private NodePage MarkDirty(PagePointer pointer)
     {
         NodePage page;
         do
             page = Reader.Get(pointer);
-        while (!store.Cache.TryHold(pointer.Page, page.At, isChange: true));
+        while (!store.Cache.TryMarkDirty(pointer.Page, page.Start, isChange: true));
         return page;
     }
 
     /// <summary>Spills pages if necessary. Call it only between changes, so that no half-changed page is written.</summary>
-    public void MakeRoom() => store.MakeRoom();
+    public void SpillIfNeeded() => store.SpillIfNeeded();
 
-    /// <summary>Notes a leaf that was filled in order; see <see cref="StorePages.LeaveFull"/>.</summary>
-    public void LeaveFull(uint leaf) => store.LeaveFull(leaf);
+    /// <summary>Notes a leaf that was filled in order; see <see cref="StorePages.MarkFull"/>.</summary>
+    public void MarkFull(uint leaf) => store.MarkFull(leaf);
 
     /// <summary>Frees a page.</summary>
     /// <param name="page">Its number.</param>
-    /// <param name="made">The transaction that made it.</param>
-    public void Free(uint page, long made)
+    /// <param name="createdIn">The transaction that made it.</param>
+    public void Free(uint page, long createdIn)
     {
-        bool isInCheckpoint = made <= store.FrozenTransaction;
+        bool isInCheckpoint = createdIn <= store.FrozenTransaction;
         _oldPages += isInCheckpoint ? 1 : 0;
-        if (made - 1 > store.LongestReader)
+        if (createdIn - 1 > store.LongReaderSnapshot)
         {
             (isInCheckpoint ? FreedYoungDurable : FreedYoung).Add(page);
-            YoungMade = Math.Min(YoungMade, made);
+            YoungCreatedIn = Math.Min(YoungCreatedIn, createdIn);
             return;
         }
         (isInCheckpoint ? FreedDurable : FreedVolatile).Add(page);
     }
 
     /// <summary>Records that a put read a page without changing it. A replay must read that page again.</summary>
-    public void NotePageRead() => _oldPages++;
+    public void CountPageRead() => _oldPages++;
 
     /// <summary>Frees a page without reading it. Its age is unknown, so it always waits for a checkpoint.</summary>
     public void FreeUnread(uint page) => FreedDurable.Add(page);
@@ -247,7 +247,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         uint first = run.Page;
         uint pages = run.PageCount(store.PageSizeBytes);
         for (uint page = first; page < first + pages; page++)
-            Made.Add(page);
+            Created.Add(page);
         RunPages += pages;
         store.Spiller.AddRun(first, pages);
     }
@@ -255,7 +255,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     /// <summary>Frees a long key's overflow run.</summary>
     public void FreeKeyRun(NodePage page, int index)
     {
-        if (page.IsLong(index))
+        if (page.IsLongKey(index))
             FreeRun(page.KeyRun(index));
     }
 

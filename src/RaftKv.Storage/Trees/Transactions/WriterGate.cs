@@ -8,32 +8,32 @@ namespace RaftKv.Storage.Trees;
 [SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle holds nothing.")]
 internal sealed class WriterGate
 {
-    private readonly SemaphoreSlim _free = new(1, 1);
+    private readonly SemaphoreSlim _semaphore = new(1, 1);
     private int _waiting;
-    private int _turns;
+    private int _acquisitions;
 
     /// <summary>Acquires the lock. <see cref="Leave"/> releases it.</summary>
     public void Enter()
     {
         Interlocked.Increment(ref _waiting);
-        _free.Wait();
+        _semaphore.Wait();
         Interlocked.Decrement(ref _waiting);
-        Volatile.Write(ref _turns, _turns + 1);
+        Volatile.Write(ref _acquisitions, _acquisitions + 1);
     }
 
-    public void Leave() => _free.Release();
+    public void Leave() => _semaphore.Release();
 
     /// <summary>Runs slices until the work is done. It holds the lock during each slice, and yields between them.</summary>
     /// <param name="slice">Does a small amount of work, and returns whether more remains.</param>
-    public void InSlices(Func<bool> slice)
+    public void RunInSlices(Func<bool> slice)
     {
-        for (bool more = true; more;)
+        for (bool hasMore = true; hasMore;)
         {
             YieldToWaiter();
             Enter();
             try
             {
-                more = slice();
+                hasMore = slice();
             }
             finally
             {
@@ -47,8 +47,8 @@ internal sealed class WriterGate
     /// </summary>
     public void YieldToWaiter()
     {
-        int turns = Volatile.Read(ref _turns);
-        while (Volatile.Read(ref _waiting) > 0 && Volatile.Read(ref _turns) == turns)
+        int acquisitions = Volatile.Read(ref _acquisitions);
+        while (Volatile.Read(ref _waiting) > 0 && Volatile.Read(ref _acquisitions) == acquisitions)
             Thread.Yield();
     }
 }

@@ -31,7 +31,7 @@ internal static class Fragments
     public static ReadOnlySpan<byte> Get(PageReader reader, PagePointer root, ValueReference value, int offset)
     {
         Span<byte> key = stackalloc byte[KeyBytes];
-        WriteKey(key, value.Place + offset);
+        WriteKey(key, value.Location + offset);
         reader.Pin();
         TreeReader.TryGet(reader, root, key, out ReadOnlySpan<byte> fragment, out _);
         Verify(reader.File, root, value, offset, fragment.Length);
@@ -43,6 +43,6 @@ internal static class Fragments
     public static void Verify(PageFile file, PagePointer root, ValueReference value, int offset, int length)
     {
         if (length == 0 || length > value.StoredLength - offset)
-            throw file.Corrupt(root.Page, $"the fragments at position {value.Place} do not add up to the value's {value.StoredLength} bytes");
+            throw file.Corrupt(root.Page, $"the fragments at position {value.Location} do not add up to the value's {value.StoredLength} bytes");
     }
 }

@@ -56,9 +56,9 @@ internal static class TreeValue
     {
         if (Lz4BlockCodec.Instance.TryDecompress(block, destination[..value.Length]))
             return;
-        string place = value.IsFragments ? $"fragment position {value.Place}" : $"page {value.Run.Page}";
+        string location = value.IsFragments ? $"fragment position {value.Location}" : $"page {value.Run.Page}";
         throw file.Corrupt(value.IsFragments ? fragments.Page : value.Run.Page,
-            $"the compressed value at {place} is not an LZ4 block of {value.Length} bytes");
+            $"the compressed value at {location} is not an LZ4 block of {value.Length} bytes");
     }
 
     private static void ReadStored(PageReader reader, PagePointer fragments, ValueReference value, ReadOnlySpan<byte> first, Span<byte> destination)
@@ -69,11 +69,11 @@ internal static class TreeValue
             return;
         }
         first.CopyTo(destination);
-        for (int done = first.Length; done < destination.Length;)
+        for (int copied = first.Length; copied < destination.Length;)
         {
-            ReadOnlySpan<byte> fragment = Fragments.Get(reader, fragments, value, done);
-            fragment.CopyTo(destination[done..]);
-            done += fragment.Length;
+            ReadOnlySpan<byte> fragment = Fragments.Get(reader, fragments, value, copied);
+            fragment.CopyTo(destination[copied..]);
+            copied += fragment.Length;
         }
     }
 }

@@ -7,7 +7,7 @@ internal sealed class FragmentLoader(StorePages store, TreeTransaction transacti
 {
     private readonly TreeBulkLoader _loader = new(store, transaction, MetaPage.FragmentTree);
     private long _next;
-    private int _room;
+    private int _freeBytes;
 
     /// <inheritdoc cref="FragmentWriter.Append"/>
     public long Append(ReadOnlySpan<byte> bytes)
@@ -16,13 +16,13 @@ internal sealed class FragmentLoader(StorePages store, TreeTransaction transacti
         long start = _next;
         while (!bytes.IsEmpty)
         {
-            bool beginsLeaf = !FragmentWriter.HasRoom(_room, bytes.Length);
-            _room = (beginsLeaf ? store.PageSizeBytes - NodePage.HeaderBytes : _room) - FragmentWriter.EntryBytes;
-            int length = Math.Min(bytes.Length, _room);
+            bool beginsLeaf = !FragmentWriter.HasRoom(_freeBytes, bytes.Length);
+            _freeBytes = (beginsLeaf ? store.PageSizeBytes - NodePage.HeaderBytes : _freeBytes) - FragmentWriter.EntryBytes;
+            int length = Math.Min(bytes.Length, _freeBytes);
             Fragments.WriteKey(key, _next);
             _loader.Add(key, bytes[..length], isRun: false, beginsLeaf);
             bytes = bytes[length..];
-            (_next, _room) = (_next + length, _room - length);
+            (_next, _freeBytes) = (_next + length, _freeBytes - length);
         }
         _next += Fragments.Gap;
         return start;

@@ -46,13 +46,13 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
         if (!TryRepack())
             return;
         _path.Descend(transaction, Tree, key);
-        merger.Tidy();
+        merger.RebalancePath();
     }
 
     // The bytes of a leaf's entries without prefix compression. They fit a page whatever prefix its keys have later.
     private int BytesOf(NodePage leaf) => leaf.UsedBytes(pageSizeBytes) - NodePage.HeaderBytes + ((leaf.Count - 1) * leaf.PrefixLength);
 
-    public static bool HasRoom(int room, int bytes) => room >= EntryBytes + Math.Min(bytes, CutBytesMin);
+    public static bool HasRoom(int freeBytes, int bytes) => freeBytes >= EntryBytes + Math.Min(bytes, CutBytesMin);
 
     private NodePage LastLeaf(TreeTransaction transaction)
     {
@@ -63,12 +63,12 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
     // Appends as many bytes as fit into the last leaf, or into a new leaf if that is full. Returns how many.
     private int AppendFragment(NodePage leaf, long position, ReadOnlySpan<byte> bytes)
     {
-        int room = _leafBytes - BytesOf(leaf);
-        bool isFull = !HasRoom(room, bytes.Length);
-        int length = Math.Min(bytes.Length, (isFull ? _leafBytes : room) - EntryBytes);
+        int freeBytes = _leafBytes - BytesOf(leaf);
+        bool isFull = !HasRoom(freeBytes, bytes.Length);
+        int length = Math.Min(bytes.Length, (isFull ? _leafBytes : freeBytes) - EntryBytes);
         byte* key = stackalloc byte[Fragments.KeyBytes];
         Fragments.WriteKey(new Span<byte>(key, Fragments.KeyBytes), position);
-        _path.Recount(1);
+        _path.AdjustCounts(1);
         fixed (byte* at = bytes)
         {
             NodeEntry entry = NodeEntry.FromBytes(key, Fragments.KeyBytes, null, at, length, length);
@@ -77,9 +77,9 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
                 splitter.Insert(_path.Depth, leaf.Count, [entry]);
                 return length;
             }
-            int count = builder.Gather(leaf, 0);
+            int count = builder.CollectEntries(leaf, 0);
             builder.Entries[count] = entry;
-            splitter.Spread(_path.Depth, builder.Entries.AsSpan(0, count + 1), [0, count, count + 1], full: 1);
+            splitter.Distribute(_path.Depth, builder.Entries.AsSpan(0, count + 1), [0, count, count + 1], fullPages: 1);
         }
         return length;
     }
@@ -94,7 +94,7 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
         (int bytes, int count) = (0, 0);
         for (int i = 0; i < leaves.Length; i++)
         {
-            leaves[i] = TreeReader.Step(_path.Transaction.Reader, parent, first + i);
+            leaves[i] = TreeReader.GetChild(_path.Transaction.Reader, parent, first + i);
             (bytes, count) = (bytes + BytesOf(leaves[i]), count + leaves[i].Count);
         }
         // Each new page loses some bytes at its end, to a new fragment's header or because a cut would be too short.
@@ -103,18 +103,18 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
         Span<int> cuts = stackalloc int[NodeSplitter.PagesMax + 1];
         fixed (byte* buffer = Scratch.Reserve(ref _repacked, NodeSplitter.PagesMax * pageSizeBytes))
         {
-            int pages = CutAgain(leaves, buffer, cuts);
-            _path.Recount(cuts[pages] - count);
-            splitter.Spread(_path.Depth, first, RepackedLeaves, builder.Entries.AsSpan(0, cuts[pages]), cuts[..(pages + 1)], full: 0);
+            int pages = Refragment(leaves, buffer, cuts);
+            _path.AdjustCounts(cuts[pages] - count);
+            splitter.Distribute(_path.Depth, first, RepackedLeaves, builder.Entries.AsSpan(0, cuts[pages]), cuts[..(pages + 1)], fullPages: 0);
         }
         return true;
     }
 
     // Copies the leaves' values into a buffer, and lists them in the builder as fragments that fill one page after another. Returns the page count.
     // The cuts are the first entry of each page, followed by the entry count.
-    private int CutAgain(ReadOnlySpan<NodePage> leaves, byte* buffer, Span<int> cuts)
+    private int Refragment(ReadOnlySpan<NodePage> leaves, byte* buffer, Span<int> cuts)
     {
-        (int count, int pages, int room, long end) = (0, 0, 0, -1);
+        (int count, int pages, int freeBytes, long end) = (0, 0, 0, -1);
         byte* key = null;
         foreach (NodePage leaf in leaves)
         {
@@ -123,22 +123,22 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
                 long position = Fragments.PositionOf(leaf, i, _path.File);
                 for (ReadOnlySpan<byte> bytes = leaf.Value(i); !bytes.IsEmpty;)
                 {
-                    if (position != end || room == 0)
+                    if (position != end || freeBytes == 0)
                     {
-                        if (!HasRoom(room, bytes.Length))
-                            (cuts[pages++], room) = (count, _leafBytes);
+                        if (!HasRoom(freeBytes, bytes.Length))
+                            (cuts[pages++], freeBytes) = (count, _leafBytes);
                         key = buffer;
                         Fragments.WriteKey(new Span<byte>(key, Fragments.KeyBytes), position);
                         buffer += Fragments.KeyBytes;
-                        room -= EntryBytes;
+                        freeBytes -= EntryBytes;
                         count++;
                     }
-                    int taken = Math.Min(room, bytes.Length);
-                    bytes[..taken].CopyTo(new Span<byte>(buffer, taken));
-                    bytes = bytes[taken..];
-                    buffer += taken;
-                    room -= taken;
-                    end = position += taken;
+                    int copied = Math.Min(freeBytes, bytes.Length);
+                    bytes[..copied].CopyTo(new Span<byte>(buffer, copied));
+                    bytes = bytes[copied..];
+                    buffer += copied;
+                    freeBytes -= copied;
+                    end = position += copied;
                     int length = (int)(buffer - key) - Fragments.KeyBytes;
                     builder.Entries[count - 1] = NodeEntry.FromBytes(key, Fragments.KeyBytes, null, key + Fragments.KeyBytes, length, length);
                 }

@@ -22,7 +22,7 @@ internal sealed unsafe class NodeBuilder : IDisposable
     public NodeEntry[] Entries { get; }
 
     /// <summary>Lists a page's entries in <see cref="Entries"/>, and returns the end index. They are valid until the page changes.</summary>
-    public int Gather(NodePage page, int start)
+    public int CollectEntries(NodePage page, int start)
     {
         int count = page.Count;
         for (int i = 0; i < count; i++)
@@ -39,13 +39,13 @@ internal sealed unsafe class NodeBuilder : IDisposable
     }
 
     /// <summary>Returns the size that the entries would have as one page. It may exceed the page size.</summary>
-    public static int Measure(ReadOnlySpan<NodeEntry> entries, bool leaf)
+    public static int Measure(ReadOnlySpan<NodeEntry> entries, bool isLeaf)
     {
-        int prefix = SharedPrefix(entries, leaf);
-        int cellHeader = leaf ? NodePage.LeafCellBytes : 0;
+        int prefix = SharedPrefix(entries, isLeaf);
+        int cellHeader = isLeaf ? NodePage.LeafCellBytes : 0;
         int bytes = NodePage.HeaderBytes + prefix;
         for (int i = 0; i < entries.Length; i++)
-            bytes += NodePage.SlotBytes + cellHeader + StoredLength(entries[i], i, prefix, leaf) + entries[i].PayloadLength;
+            bytes += NodePage.SlotBytes + cellHeader + StoredLength(entries[i], i, prefix, isLeaf) + entries[i].PayloadLength;
         return bytes;
     }
 
@@ -53,7 +53,7 @@ internal sealed unsafe class NodeBuilder : IDisposable
     public void Build(NodePage page, ReadOnlySpan<NodeEntry> entries, uint number, int level, long transaction)
     {
         Prepare(0, entries, number, level, transaction);
-        Place(0, page);
+        CopyPrepared(0, page);
     }
 
     /// <summary>Writes the entries into a scratch page. Use it to rebuild several pages that exchange entries.</summary>
@@ -63,18 +63,18 @@ internal sealed unsafe class NodeBuilder : IDisposable
     /// <summary>Writes the entries into a page that stores none of them.</summary>
     public NodePage Write(NodePage page, ReadOnlySpan<NodeEntry> entries, uint number, int level, long transaction)
     {
-        bool leaf = level == 0;
-        int prefix = SharedPrefix(entries, leaf);
-        page.Begin(number, leaf ? PageKind.Leaf : PageKind.Branch, level, transaction, _pageSizeBytes);
+        bool isLeaf = level == 0;
+        int prefix = SharedPrefix(entries, isLeaf);
+        page.Initialize(number, isLeaf ? PageKind.Leaf : PageKind.Branch, level, transaction, _pageSizeBytes);
         if (prefix > 0)
         {
             int offset = _pageSizeBytes - prefix;
-            entries[^1].CopyKey(page.At + offset, prefix);
+            entries[^1].CopyKey(page.Start + offset, prefix);
             page.PrefixOffset = offset;
             page.PrefixLength = prefix;
             page.CellsStart = offset;
         }
-        if (leaf)
+        if (isLeaf)
             WriteLeafCells(page, entries, prefix);
         else
             WriteBranchCells(page, entries, prefix);
@@ -84,8 +84,8 @@ internal sealed unsafe class NodeBuilder : IDisposable
     }
 
     /// <summary>Copies a prepared scratch page to its destination.</summary>
-    public void Place(int scratchPage, NodePage page)
-        => Buffer.MemoryCopy(_scratch + scratchPage * _pageSizeBytes, page.At, _pageSizeBytes, _pageSizeBytes);
+    public void CopyPrepared(int scratchPage, NodePage page)
+        => Buffer.MemoryCopy(_scratch + scratchPage * _pageSizeBytes, page.Start, _pageSizeBytes, _pageSizeBytes);
 
     private static void WriteLeafCells(NodePage page, ReadOnlySpan<NodeEntry> entries, int prefix)
     {
@@ -94,13 +94,13 @@ internal sealed unsafe class NodeBuilder : IDisposable
         for (int i = 0; i < entries.Length; i++)
         {
             ref readonly NodeEntry entry = ref entries[i];
-            int stored = entry.StoredLength(prefix);
-            offset -= NodePage.LeafCellBytes + stored + entry.PayloadLength;
+            int keyBytes = entry.StoredLength(prefix);
+            offset -= NodePage.LeafCellBytes + keyBytes + entry.PayloadLength;
             Invariant.Check(offset >= slotsEnd);
-            byte* rest = page.At + offset + NodePage.LeafCellBytes;
-            *(ushort*)(page.At + offset) = (ushort)entry.Info;
-            page.SetSlot(i, entry.CopyStored(prefix, rest), entry.IsLong, offset);
-            entry.CopyPayload(rest + stored);
+            byte* suffix = page.Start + offset + NodePage.LeafCellBytes;
+            *(ushort*)(page.Start + offset) = (ushort)entry.Info;
+            page.SetSlot(i, entry.CopyStored(prefix, suffix), entry.IsLongKey, offset);
+            entry.CopyPayload(suffix + keyBytes);
         }
         page.CellsStart = offset;
     }
@@ -112,31 +112,31 @@ internal sealed unsafe class NodeBuilder : IDisposable
         for (int i = 0; i < entries.Length; i++)
         {
             ref readonly NodeEntry entry = ref entries[i];
-            int stored = StoredLength(entry, i, prefix, leaf: false);
-            offset -= NodePage.BranchCellBytes + stored;
+            int keyBytes = StoredLength(entry, i, prefix, isLeaf: false);
+            offset -= NodePage.BranchCellBytes + keyBytes;
             Invariant.Check(offset >= slotsEnd);
-            byte* rest = page.At + offset + NodePage.BranchCellBytes;
-            entry.Payload.CopyTo(new Span<byte>(page.At + offset, NodePage.BranchCellBytes));
-            page.SetSlot(i, stored > 0 ? entry.CopyStored(prefix, rest) : default, entry.IsLong && stored > 0, offset);
+            byte* suffix = page.Start + offset + NodePage.BranchCellBytes;
+            entry.Payload.CopyTo(new Span<byte>(page.Start + offset, NodePage.BranchCellBytes));
+            page.SetSlot(i, keyBytes > 0 ? entry.CopyStored(prefix, suffix) : default, entry.IsLongKey && keyBytes > 0, offset);
         }
         page.CellsStart = offset;
     }
 
-    private static int StoredLength(in NodeEntry entry, int index, int prefix, bool leaf)
-        => !leaf && index == 0 ? 0 : entry.StoredLength(prefix);
+    private static int StoredLength(in NodeEntry entry, int index, int prefix, bool isLeaf)
+        => !isLeaf && index == 0 ? 0 : entry.StoredLength(prefix);
 
-    private static int SharedPrefix(ReadOnlySpan<NodeEntry> entries, bool leaf)
+    private static int SharedPrefix(ReadOnlySpan<NodeEntry> entries, bool isLeaf)
     {
-        int first = leaf ? 0 : 1;
+        int first = isLeaf ? 0 : 1;
         if (entries.Length - first < 1)
             return 0;
-        int shared = NodeEntry.Shared(entries[first], entries[^1]);
-        if (shared <= TreeLimits.LongInlineBytesMin - NodePage.LongRestBytesMin)
+        int shared = NodeEntry.CommonPrefixLength(entries[first], entries[^1]);
+        if (shared <= TreeLimits.LongInlineBytesMin - NodePage.LongSuffixBytesMin)
             return shared;
         foreach (ref readonly NodeEntry entry in entries[first..])
         {
-            if (entry.IsLong)
-                shared = Math.Min(shared, entry.InlineLength - NodePage.LongRestBytesMin);
+            if (entry.IsLongKey)
+                shared = Math.Min(shared, entry.InlineLength - NodePage.LongSuffixBytesMin);
         }
         return shared;
     }

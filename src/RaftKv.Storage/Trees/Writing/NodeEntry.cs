@@ -7,18 +7,18 @@ namespace RaftKv.Storage.Trees;
 internal readonly unsafe struct NodeEntry
 {
     private readonly byte* _prefix;
-    private readonly byte* _rest;
+    private readonly byte* _suffix;
     private readonly byte* _run;
     private readonly byte* _payload;
     private readonly int _prefixLength;
-    private readonly int _restLength;
+    private readonly int _suffixLength;
 
-    private NodeEntry(byte* prefix, int prefixLength, byte* rest, int restLength, byte* run, byte* payload, int payloadLength, int info)
+    private NodeEntry(byte* prefix, int prefixLength, byte* suffix, int suffixLength, byte* run, byte* payload, int payloadLength, int info)
     {
         _prefix = prefix;
         _prefixLength = prefixLength;
-        _rest = rest;
-        _restLength = restLength;
+        _suffix = suffix;
+        _suffixLength = suffixLength;
         _run = run;
         _payload = payload;
         PayloadLength = payloadLength;
@@ -32,31 +32,31 @@ internal readonly unsafe struct NodeEntry
     public int Info { get; }
 
     /// <summary>Bytes of the key that are in the cell or its page's prefix: all of it, or the beginning of a long one.</summary>
-    public int InlineLength => _prefixLength + _restLength;
+    public int InlineLength => _prefixLength + _suffixLength;
 
     /// <summary>Whether the key continues in an overflow run.</summary>
-    public bool IsLong => _run != null;
+    public bool IsLongKey => _run != null;
 
     /// <summary>The inline part of the key after the page's prefix. For a short key created from bytes, this is the whole key.</summary>
-    public ReadOnlySpan<byte> Rest => new(_rest, _restLength);
+    public ReadOnlySpan<byte> Suffix => new(_suffix, _suffixLength);
 
     public ReadOnlySpan<byte> Payload => new(_payload, PayloadLength);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static NodeEntry FromPage(NodePage page, int index)
     {
-        byte* cell = page.At + page.CellOffset(index);
-        byte* rest = cell + page.CellHeaderBytes;
-        int restLength = page.RestLength(index);
-        byte* run = page.IsLong(index) ? rest + restLength : null;
+        byte* cell = page.Start + page.CellOffset(index);
+        byte* suffix = cell + page.CellHeaderBytes;
+        int suffixLength = page.SuffixLength(index);
+        byte* run = page.IsLongKey(index) ? suffix + suffixLength : null;
         if (!page.IsLeaf)
         {
             int prefixLength = index == 0 ? 0 : page.PrefixLength;
-            return new NodeEntry(page.At + page.PrefixOffset, prefixLength, rest, restLength, run, cell, NodePage.BranchCellBytes, 0);
+            return new NodeEntry(page.Start + page.PrefixOffset, prefixLength, suffix, suffixLength, run, cell, NodePage.BranchCellBytes, 0);
         }
         int info = page.ValueInfo(index);
-        byte* value = rest + restLength + (run == null ? 0 : RunReference.Bytes);
-        return new NodeEntry(page.At + page.PrefixOffset, page.PrefixLength, rest, restLength, run, value, info & ~NodePage.RunFlag, info);
+        byte* value = suffix + suffixLength + (run == null ? 0 : RunReference.Bytes);
+        return new NodeEntry(page.Start + page.PrefixOffset, page.PrefixLength, suffix, suffixLength, run, value, info & ~NodePage.RunFlag, info);
     }
 
     /// <summary>Creates an entry from pinned bytes. For a long key, <paramref name="run"/> points to its run reference.</summary>
@@ -65,17 +65,17 @@ internal readonly unsafe struct NodeEntry
 
     /// <summary>Returns an entry with this entry's child and another entry's key.</summary>
     public NodeEntry WithKey(in NodeEntry key)
-        => new(key._prefix, key._prefixLength, key._rest, key._restLength, key._run, _payload, PayloadLength, Info);
+        => new(key._prefix, key._prefixLength, key._suffix, key._suffixLength, key._run, _payload, PayloadLength, Info);
 
     /// <summary>Bytes that the key takes in the cell of a page whose prefix has <paramref name="prefix"/> bytes.</summary>
-    public int StoredLength(int prefix) => InlineLength - prefix + (IsLong ? RunReference.Bytes : 0);
+    public int StoredLength(int prefix) => InlineLength - prefix + (IsLongKey ? RunReference.Bytes : 0);
 
     /// <summary>Copies the first bytes of the key.</summary>
     public void CopyKey(byte* destination, int length)
     {
         int fromPrefix = Math.Min(length, _prefixLength);
         Buffer.MemoryCopy(_prefix, destination, fromPrefix, fromPrefix);
-        Buffer.MemoryCopy(_rest, destination + fromPrefix, length - fromPrefix, length - fromPrefix);
+        Buffer.MemoryCopy(_suffix, destination + fromPrefix, length - fromPrefix, length - fromPrefix);
     }
 
     /// <summary>Copies the key's inline bytes from offset <paramref name="skip"/>, and its run reference.</summary>
@@ -85,13 +85,13 @@ internal readonly unsafe struct NodeEntry
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> CopyStored(int skip, byte* destination)
     {
-        if (skip < _prefixLength || IsLong)
+        if (skip < _prefixLength || IsLongKey)
         {
             CopyStoredParts(skip, destination);
             return new ReadOnlySpan<byte>(destination, InlineLength - skip);
         }
-        ShortCopy.Copy(_rest + skip - _prefixLength, destination, InlineLength - skip);
-        return new ReadOnlySpan<byte>(_rest + skip - _prefixLength, InlineLength - skip);
+        ShortCopy.Copy(_suffix + skip - _prefixLength, destination, InlineLength - skip);
+        return new ReadOnlySpan<byte>(_suffix + skip - _prefixLength, InlineLength - skip);
     }
 
     /// <summary>Copies the payload.</summary>
@@ -101,32 +101,32 @@ internal readonly unsafe struct NodeEntry
     private void CopyStoredParts(int skip, byte* destination)
     {
         int fromPrefix = Math.Max(0, _prefixLength - skip);
-        int restSkip = Math.Max(0, skip - _prefixLength);
+        int suffixSkip = Math.Max(0, skip - _prefixLength);
         Buffer.MemoryCopy(_prefix + skip, destination, fromPrefix, fromPrefix);
-        Buffer.MemoryCopy(_rest + restSkip, destination + fromPrefix, _restLength - restSkip, _restLength - restSkip);
-        if (IsLong)
+        Buffer.MemoryCopy(_suffix + suffixSkip, destination + fromPrefix, _suffixLength - suffixSkip, _suffixLength - suffixSkip);
+        if (IsLongKey)
             Buffer.MemoryCopy(_run, destination + InlineLength - skip, RunReference.Bytes, RunReference.Bytes);
     }
 
     /// <summary>The whole key, read from its run when it is long.</summary>
     public byte[] CopyWholeKey(PageFile file)
     {
-        RunReference run = IsLong ? RunReference.FromEnd(new ReadOnlySpan<byte>(_run, RunReference.Bytes)) : default;
+        RunReference run = IsLongKey ? RunReference.FromEnd(new ReadOnlySpan<byte>(_run, RunReference.Bytes)) : default;
         var key = new byte[InlineLength + run.Length];
         fixed (byte* at = key)
             CopyKey(at, InlineLength);
-        if (IsLong)
+        if (IsLongKey)
             file.ReadRun(run, key.AsSpan(InlineLength));
         return key;
     }
 
-    public byte KeyByte(int index) => index < _prefixLength ? _prefix[index] : _rest[index - _prefixLength];
+    public byte KeyByte(int index) => index < _prefixLength ? _prefix[index] : _suffix[index - _prefixLength];
 
     /// <summary>Returns the length of the common prefix of two keys' inline parts.</summary>
-    public static int Shared(in NodeEntry left, in NodeEntry right)
+    public static int CommonPrefixLength(in NodeEntry left, in NodeEntry right)
     {
         if ((left._prefixLength | right._prefixLength) == 0)
-            return left.Rest.CommonPrefixLength(right.Rest);
+            return left.Suffix.CommonPrefixLength(right.Suffix);
         int shared = Math.Min(left.InlineLength, right.InlineLength);
         int start = left._prefix == right._prefix ? Math.Min(shared, Math.Min(left._prefixLength, right._prefixLength)) : 0;
         for (int i = start; i < shared; i++)

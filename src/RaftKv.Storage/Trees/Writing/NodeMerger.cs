@@ -9,25 +9,25 @@ internal sealed unsafe class NodeMerger(int pageSizeBytes, NodeBuilder builder, 
     private readonly NodeEntry[] _entries = builder.Entries;
 
     /// <summary>Rebalances from the leaf upward, after an entry was removed from the leaf.</summary>
-    public void Shrink()
+    public void RebalanceFromLeaf()
     {
         int depth = path.Depth;
-        while (depth > 0 && TryShrink(depth))
+        while (depth > 0 && TryDropOrMerge(depth))
             depth--;
         if (depth == 0)
-            ShrinkRoot();
+            CollapseRoot();
     }
 
     /// <summary>Rebalances the whole path, after any of its pages shrank. Only the root may be empty.</summary>
-    public void Tidy()
+    public void RebalancePath()
     {
         for (int depth = path.Depth; depth > 0; depth--)
-            TryShrink(depth);
-        ShrinkRoot();
+            TryDropOrMerge(depth);
+        CollapseRoot();
     }
 
     // Drops or merges one page. Returns true if its parent lost a slot.
-    private bool TryShrink(int depth)
+    private bool TryDropOrMerge(int depth)
     {
         NodePage page = path.Page(depth);
         NodePage parent = path.Page(depth - 1);
@@ -51,7 +51,7 @@ internal sealed unsafe class NodeMerger(int pageSizeBytes, NodeBuilder builder, 
         branch.Remove(index);
     }
 
-    private void ShrinkRoot()
+    private void CollapseRoot()
     {
         NodePage page = path.Transaction.Reader.Get(path.Root.Root);
         while (page.Count == 0 || (!page.IsLeaf && page.Count == 1))
@@ -75,8 +75,8 @@ internal sealed unsafe class NodeMerger(int pageSizeBytes, NodeBuilder builder, 
         NodePage neighbour = path.Transaction.Reader.Get(parent.Child(neighbourIndex));
         int leftIndex = Math.Min(index, neighbourIndex);
         (NodePage left, NodePage right) = leftIndex == index ? (page, neighbour) : (neighbour, page);
-        int middle = builder.Gather(left, 0);
-        int count = builder.Gather(right, middle);
+        int middle = builder.CollectEntries(left, 0);
+        int count = builder.CollectEntries(right, middle);
         if (!page.IsLeaf)
             _entries[middle] = _entries[middle].WithKey(NodeEntry.FromPage(parent, leftIndex + 1));
         var entries = new ReadOnlySpan<NodeEntry>(_entries, 0, count);

@@ -14,7 +14,7 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
 
     // A sibling takes part in redistribution if a fifth of it is free. With an eighth, pages refill too soon: random puts wrote a third more pages,
     // for a file that was only 2% smaller.
-    private const int RoomDivisor = 5;
+    private const int FreeSpaceDivisor = 5;
 
     private readonly NodeEntry[] _entries = builder.Entries;
     private readonly NodeEntry[] _separators = new NodeEntry[PagesMax - 1];
@@ -23,17 +23,17 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
     public void Insert(int depth, int index, ReadOnlySpan<NodeEntry> added)
     {
         NodePage page = path.Page(depth);
-        bool shares = page.PrefixLength == 0 || (SharesPrefix(page, added[0]) && SharesPrefix(page, added[^1]));
-        if (shares && TryInsert(page, index, added))
+        bool sharesPrefix = page.PrefixLength == 0 || (SharesPrefix(page, added[0]) && SharesPrefix(page, added[^1]));
+        if (sharesPrefix && TryInsert(page, index, added))
             return;
-        int count = builder.Gather(page, 0);
+        int count = builder.CollectEntries(page, 0);
         new Span<NodeEntry>(_entries, index, count - index).CopyTo(_entries.AsSpan(index + added.Length));
         added.CopyTo(_entries.AsSpan(index));
         var entries = new ReadOnlySpan<NodeEntry>(_entries, 0, count + added.Length);
         if (NodeBuilder.Measure(entries, page.IsLeaf) <= pageSizeBytes)
             builder.Build(page, entries, page.Number, page.Level, path.Transaction.Number);
-        else if (index == count || !page.IsLeaf || depth == 0 || !TryShare(depth, entries.Length))
-            Split(depth, entries, index, added.Length, shares);
+        else if (index == count || !page.IsLeaf || depth == 0 || !TryRedistribute(depth, entries.Length))
+            Split(depth, entries, index, added.Length, sharesPrefix);
     }
 
     private static bool TryInsert(NodePage page, int index, ReadOnlySpan<NodeEntry> added)
@@ -41,7 +41,7 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
         int bytes = 0;
         foreach (ref readonly NodeEntry entry in added)
             bytes += CellLength(page, entry) + NodePage.SlotBytes;
-        if (page.Gap < bytes)
+        if (page.GapBytes < bytes)
             return false;
         for (int i = 0; i < added.Length; i++)
             Insert(page, index + i, added[i]);
@@ -55,10 +55,10 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
     {
         int prefix = page.PrefixLength;
         int cellLength = CellLength(page, entry);
-        byte* rest = page.At + page.CellsStart - cellLength + page.CellHeaderBytes;
+        byte* rest = page.Start + page.CellsStart - cellLength + page.CellHeaderBytes;
         // The cell can be filled first, because it is in the free space that the shifted slots do not reach.
         entry.CopyStored(prefix, rest);
-        byte* cell = page.Insert(index, new ReadOnlySpan<byte>(rest, entry.InlineLength - prefix), entry.IsLong, cellLength);
+        byte* cell = page.Insert(index, new ReadOnlySpan<byte>(rest, entry.InlineLength - prefix), entry.IsLongKey, cellLength);
         if (page.IsLeaf)
             *(ushort*)cell = (ushort)entry.Info;
         byte* payload = page.IsLeaf ? rest + entry.StoredLength(prefix) : cell;
@@ -68,7 +68,7 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
     private static bool SharesPrefix(NodePage page, in NodeEntry entry)
     {
         ReadOnlySpan<byte> prefix = page.Prefix;
-        if (entry.InlineLength < prefix.Length + (entry.IsLong ? NodePage.LongRestBytesMin : 0))
+        if (entry.InlineLength < prefix.Length + (entry.IsLongKey ? NodePage.LongSuffixBytesMin : 0))
             return false;
         for (int i = 0; i < prefix.Length; i++)
         {
@@ -80,26 +80,26 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
 
     // Redistributes a full leaf's gathered entries. It prefers an adjacent sibling with room, and then the next sibling beyond that. Otherwise it
     // splits two full leaves into three.
-    private bool TryShare(int depth, int count)
+    private bool TryRedistribute(int depth, int count)
     {
         NodePage parent = path.Page(depth - 1);
         int index = path.Index(depth - 1);
         int last = parent.Count - 1;
         if (index > 0 && HasRoom(parent, index - 1))
-            return TryShare(depth, count, index - 1, 2, 2);
+            return TryRedistribute(depth, count, index - 1, 2, 2);
         if (index < last && HasRoom(parent, index + 1))
-            return TryShare(depth, count, index, 2, 2);
+            return TryRedistribute(depth, count, index, 2, 2);
         if (index > 1 && HasRoom(parent, index - 2))
-            return TryShare(depth, count, index - 2, 3, 3);
+            return TryRedistribute(depth, count, index - 2, 3, 3);
         if (index + 1 < last && HasRoom(parent, index + 2))
-            return TryShare(depth, count, index, 3, 3);
-        return last > 0 && TryShare(depth, count, Math.Max(index - 1, 0), 2, 3);
+            return TryRedistribute(depth, count, index, 3, 3);
+        return last > 0 && TryRedistribute(depth, count, Math.Max(index - 1, 0), 2, 3);
     }
 
     private bool HasRoom(NodePage parent, int index)
-        => path.Transaction.Reader.Get(parent.Child(index)).UsedBytes(pageSizeBytes) <= pageSizeBytes - pageSizeBytes / RoomDivisor;
+        => path.Transaction.Reader.Get(parent.Child(index)).UsedBytes(pageSizeBytes) <= pageSizeBytes - pageSizeBytes / FreeSpaceDivisor;
 
-    private bool TryShare(int depth, int count, int first, int leaves, int pieces)
+    private bool TryRedistribute(int depth, int count, int first, int leaves, int pieces)
     {
         NodePage parent = path.Page(depth - 1);
         int index = path.Index(depth - 1);
@@ -110,13 +110,13 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
         _entries.AsSpan(0, count).CopyTo(_entries.AsSpan(at));
         int total = 0;
         for (int i = first; i < first + leaves; i++)
-            total = i == index ? total + count : builder.Gather(reader.Get(parent.Child(i)), total);
+            total = i == index ? total + count : builder.CollectEntries(reader.Get(parent.Child(i)), total);
         var entries = new ReadOnlySpan<NodeEntry>(_entries, 0, total);
         Span<int> cuts = stackalloc int[pieces + 1];
-        Cut(entries, 0, cuts);
-        if (FitsEach(entries, cuts))
+        ChooseCuts(entries, 0, cuts);
+        if (AllPiecesFit(entries, cuts))
         {
-            Spread(depth, first, leaves, entries, cuts, full: 0);
+            Distribute(depth, first, leaves, entries, cuts, fullPages: 0);
             return true;
         }
         _entries.AsSpan(at, count).CopyTo(_entries);
@@ -124,34 +124,34 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
     }
 
     // Chooses split points that give pieces of about equal size.
-    private static void Cut(ReadOnlySpan<NodeEntry> entries, int prefixLength, Span<int> cuts)
+    private static void ChooseCuts(ReadOnlySpan<NodeEntry> entries, int prefixLength, Span<int> cuts)
     {
         int total = 0;
         foreach (ref readonly NodeEntry entry in entries)
-            total += Weight(entry, prefixLength);
+            total += SizeOf(entry, prefixLength);
         int pieces = cuts.Length - 1;
         int at = 0;
-        int before = 0;
+        int bytesBefore = 0;
         cuts[0] = 0;
         cuts[pieces] = entries.Length;
         for (int piece = 1; piece < pieces; piece++)
         {
-            int least = cuts[piece - 1] + 1;
-            int most = entries.Length - (pieces - piece);
-            for (int weight; at < most; at++, before += weight)
+            int cutMin = cuts[piece - 1] + 1;
+            int cutMax = entries.Length - (pieces - piece);
+            for (int size; at < cutMax; at++, bytesBefore += size)
             {
-                weight = Weight(entries[at], prefixLength);
-                if (at >= least && before + weight / 2 > total * piece / pieces)
+                size = SizeOf(entries[at], prefixLength);
+                if (at >= cutMin && bytesBefore + size / 2 > total * piece / pieces)
                     break;
             }
             cuts[piece] = at;
         }
     }
 
-    private static int Weight(in NodeEntry entry, int prefixLength)
+    private static int SizeOf(in NodeEntry entry, int prefixLength)
         => NodePage.SlotBytes + Math.Max(0, entry.StoredLength(prefixLength)) + entry.PayloadLength;
 
-    private bool FitsEach(ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts)
+    private bool AllPiecesFit(ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts)
     {
         for (int piece = 0; piece + 1 < cuts.Length; piece++)
         {
@@ -161,12 +161,12 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
         return true;
     }
 
-    private void Split(int depth, ReadOnlySpan<NodeEntry> entries, int index, int added, bool shares)
+    private void Split(int depth, ReadOnlySpan<NodeEntry> entries, int index, int added, bool sharesPrefix)
     {
         NodePage page = path.Page(depth);
         Span<int> cuts = stackalloc int[PagesMax + 1];
         int pieces = 0;
-        if (!shares)
+        if (!sharesPrefix)
         {
             // An entry without the page's prefix gets its own page, so the others still fit. In a branch, a page's first key moves up.
             for (int i = 0; i < added; i++)
@@ -178,28 +178,28 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
         {
             AddCut(cuts, ref pieces, index);
             if (page.IsLeaf)
-                path.Transaction.LeaveFull(page.Number);
+                path.Transaction.MarkFull(page.Number);
         }
         else
         {
-            Cut(entries, page.PrefixLength, cuts[..3]);
+            ChooseCuts(entries, page.PrefixLength, cuts[..3]);
             pieces = 1;
         }
         cuts[++pieces] = entries.Length;
-        Spread(depth, entries, cuts[..(pieces + 1)], full: 0);
+        Distribute(depth, entries, cuts[..(pieces + 1)], fullPages: 0);
     }
 
     /// <summary>Splits a page of the path into several pages.</summary>
     /// <param name="depth">The page's depth.</param>
     /// <param name="entries">The entries to distribute.</param>
     /// <param name="cuts">The first entry of each page, followed by the entry count.</param>
-    /// <param name="full">How many leading pages are full and unlikely to change.</param>
-    public void Spread(int depth, ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts, int full)
+    /// <param name="fullPages">How many leading pages are full and unlikely to change.</param>
+    public void Distribute(int depth, ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts, int fullPages)
     {
         if (depth == 0)
             path.GrowRoot();
         depth = Math.Max(depth, 1);
-        Spread(depth, path.Index(depth - 1), 1, entries, cuts, full);
+        Distribute(depth, path.Index(depth - 1), 1, entries, cuts, fullPages);
     }
 
     private static void AddCut(Span<int> cuts, ref int pieces, int at)
@@ -209,14 +209,14 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
     }
 
     /// <summary>Rebuilds consecutive children of the path's page above a depth, and adds or frees pages until each piece has one.</summary>
-    public void Spread(int depth, int first, int pages, ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts, int full)
+    public void Distribute(int depth, int first, int pages, ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts, int fullPages)
     {
         TreeTransaction transaction = path.Transaction;
         NodePage parent = path.Page(depth - 1);
         int level = parent.Level - 1;
         int pieces = cuts.Length - 1;
-        int keyRoom = TreeLimits.CellBytesMax(pageSizeBytes) + RunReference.Bytes;
-        byte* keys = stackalloc byte[PagesMax * keyRoom];
+        int keyCapacity = TreeLimits.CellBytesMax(pageSizeBytes) + RunReference.Bytes;
+        byte* keys = stackalloc byte[PagesMax * keyCapacity];
         byte* payloads = stackalloc byte[PagesMax * NodePage.BranchCellBytes];
         Span<bool> isPrepared = stackalloc bool[PagesMax];
         for (int piece = 0; piece < pieces; piece++)
@@ -230,8 +230,8 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
                 pointer = transaction.Replace(old);
             if (level > 0)
                 transaction.Unsealed.Add(pointer.Page);
-            if (piece < full)
-                transaction.LeaveFull(pointer.Page);
+            if (piece < fullPages)
+                transaction.MarkFull(pointer.Page);
             isPrepared[piece] = pointer.Page == old.Page;
             NodePage built = isPrepared[piece]
                 ? builder.Prepare(piece, part, pointer.Page, level, transaction.Number)
@@ -239,13 +239,13 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
             byte* payload = payloads + piece * NodePage.BranchCellBytes;
             NodeBuilder.WriteChild(payload, pointer, built.Summarize());
             if (piece > 0)
-                _separators[piece - 1] = Separator(entries[cuts[piece] - 1], part[0], level, keys + piece * keyRoom, payload);
+                _separators[piece - 1] = Separator(entries[cuts[piece] - 1], part[0], level, keys + piece * keyCapacity, payload);
         }
         // Overwrite the old pages only now, because the entries pointed into them.
         for (int piece = 0; piece < pieces; piece++)
         {
             if (isPrepared[piece])
-                builder.Place(piece, transaction.Reader.Get(*(PagePointer*)(payloads + piece * NodePage.BranchCellBytes)));
+                builder.CopyPrepared(piece, transaction.Reader.Get(*(PagePointer*)(payloads + piece * NodePage.BranchCellBytes)));
         }
         for (int i = pieces; i < pages; i++)
             transaction.Free(parent.Child(first + i).Page, transaction.Reader.Get(parent.Child(first + i)).Transaction);
@@ -259,8 +259,8 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
         ReadOnlySpan<NodeEntry> separators = _separators.AsSpan(0, pieces - 1);
         foreach (ref readonly NodeEntry separator in separators)
         {
-            if (separator.IsLong)
-                path.NoteRun(depth - 1);
+            if (separator.IsLongKey)
+                path.MarkHasRun(depth - 1);
         }
         if (!separators.IsEmpty)
             Insert(depth - 1, first + 1, separators);
@@ -273,12 +273,12 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
         if (level > 0 || path.Tree == MetaPage.FragmentTree)
         {
             right.CopyStored(0, key);
-            return NodeEntry.FromBytes(key, right.InlineLength, right.IsLong ? key + right.InlineLength : null, payload,
+            return NodeEntry.FromBytes(key, right.InlineLength, right.IsLongKey ? key + right.InlineLength : null, payload,
                 NodePage.BranchCellBytes, 0);
         }
-        int shared = NodeEntry.Shared(left, right);
-        bool isDecided = shared < right.InlineLength && (shared < left.InlineLength || !left.IsLong);
-        if (!isDecided || shared >= TreeLimits.InlineKeyBytesMax(pageSizeBytes))
+        int shared = NodeEntry.CommonPrefixLength(left, right);
+        bool differsInline = shared < right.InlineLength && (shared < left.InlineLength || !left.IsLongKey);
+        if (!differsInline || shared >= TreeLimits.InlineKeyBytesMax(pageSizeBytes))
             return LongSeparator(left.CopyWholeKey(path.File), right.CopyWholeKey(path.File), key, payload);
         right.CopyKey(key, shared + 1);
         return NodeEntry.FromBytes(key, shared + 1, null, payload, NodePage.BranchCellBytes, 0);

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Trees;
 internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerger merger)
 {
     // Two rounds are needed, because the edges' parents may have to merge before their children can.
-    private const int TidyRounds = 2;
+    private const int RebalanceRounds = 2;
 
     private TreeTransaction _transaction = null!;
     private bool _keepsRuns;
@@ -25,7 +25,7 @@ internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerge
             return 0;
         transaction.Reader.Pin();
         PagePointer pointer = before.Root;
-        Remove(ref pointer, new Edges(from, false, to, isOpen));
+        Remove(ref pointer, new Bounds(from, false, to, isOpen));
         ref TreeRoot root = ref transaction.Trees[tree];
         NodePage page = transaction.Reader.Get(pointer);
         root = new TreeRoot(pointer, page.EntryCount());
@@ -34,20 +34,20 @@ internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerge
             transaction.Free(pointer.Page, page.Transaction);
             root = default;
         }
-        for (int round = 0; round < TidyRounds && !root.Root.IsNone; round++)
+        for (int round = 0; round < RebalanceRounds && !root.Root.IsNone; round++)
         {
             path.Descend(transaction, tree, from);
-            merger.Tidy();
+            merger.RebalancePath();
             if (isOpen || root.Root.IsNone)
                 continue;
             path.Descend(transaction, tree, to);
-            merger.Tidy();
+            merger.RebalancePath();
         }
         return before.Count - root.Count;
     }
 
     // The bounds of the range within a page. An open bound means that the range continues in the sibling.
-    private readonly ref struct Edges(ReadOnlySpan<byte> from, bool isOpenLeft, ReadOnlySpan<byte> to, bool isOpenRight)
+    private readonly ref struct Bounds(ReadOnlySpan<byte> from, bool isOpenLeft, ReadOnlySpan<byte> to, bool isOpenRight)
     {
         public ReadOnlySpan<byte> From { get; } = from;
 
@@ -59,41 +59,41 @@ internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerge
     }
 
     // Removes the range from a subtree, and leaves its root page writable and possibly empty. No page address is kept across a pin.
-    private void Remove(ref PagePointer pointer, Edges edges)
+    private void Remove(ref PagePointer pointer, Bounds bounds)
     {
-        NodePage page = _transaction.Own(ref pointer);
+        NodePage page = _transaction.MakeWritable(ref pointer);
         PageFile file = _transaction.Reader.File;
         if (page.IsLeaf)
         {
-            RemoveEntries(page, edges.IsOpenLeft ? 0 : page.LowerBound(edges.From, file, out _),
-                edges.IsOpenRight ? page.Count : page.LowerBound(edges.To, file, out _));
+            RemoveEntries(page, bounds.IsOpenLeft ? 0 : page.LowerBound(bounds.From, file, out _),
+                bounds.IsOpenRight ? page.Count : page.LowerBound(bounds.To, file, out _));
             return;
         }
-        int first = edges.IsOpenLeft ? -1 : page.FindChild(edges.From, file);
-        int last = edges.IsOpenRight ? page.Count : page.FindChild(edges.To, file);
+        int first = bounds.IsOpenLeft ? -1 : page.FindChild(bounds.From, file);
+        int last = bounds.IsOpenRight ? page.Count : page.FindChild(bounds.To, file);
         if (first == last)
         {
-            RemoveBelow(pointer, first, edges);
+            RemoveFromChild(pointer, first, bounds);
             return;
         }
         DropChildren(pointer, first + 1, last);
-        if (!edges.IsOpenRight)
-            RemoveBelow(pointer, first + 1, new Edges(edges.From, true, edges.To, false));
-        if (!edges.IsOpenLeft)
-            RemoveBelow(pointer, first, new Edges(edges.From, false, edges.To, true));
+        if (!bounds.IsOpenRight)
+            RemoveFromChild(pointer, first + 1, new Bounds(bounds.From, true, bounds.To, false));
+        if (!bounds.IsOpenLeft)
+            RemoveFromChild(pointer, first, new Bounds(bounds.From, false, bounds.To, true));
     }
 
-    private void RemoveBelow(PagePointer branch, int index, Edges edges)
+    private void RemoveFromChild(PagePointer branch, int index, Bounds bounds)
     {
         PagePointer child = _transaction.Reader.Get(branch).Child(index);
-        Remove(ref child, edges);
+        Remove(ref child, bounds);
         NodePage page = _transaction.Reader.Get(branch);
-        NodePage below = _transaction.Reader.Get(child);
+        NodePage childPage = _transaction.Reader.Get(child);
         page.SetChild(index, child);
-        page.SetSummary(index, below.Summarize());
-        if (below.Count > 0)
+        page.SetSummary(index, childPage.Summarize());
+        if (childPage.Count > 0)
             return;
-        _transaction.Free(child.Page, below.Transaction);
+        _transaction.Free(child.Page, childPage.Transaction);
         NodeMerger.RemoveChild(_transaction, page, index);
     }
 
@@ -101,10 +101,10 @@ internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerge
     {
         for (int i = from; i < to; i++)
             FreeRuns(leaf, i);
-        int count = builder.Gather(leaf, 0);
+        int count = builder.CollectEntries(leaf, 0);
         builder.Entries.AsSpan(to, count - to).CopyTo(builder.Entries.AsSpan(from));
-        int left = count - Math.Max(0, to - from);
-        builder.Build(leaf, builder.Entries.AsSpan(0, left), leaf.Number, 0, _transaction.Number);
+        int remaining = count - Math.Max(0, to - from);
+        builder.Build(leaf, builder.Entries.AsSpan(0, remaining), leaf.Number, 0, _transaction.Number);
     }
 
     private void DropChildren(PagePointer branch, int from, int to)

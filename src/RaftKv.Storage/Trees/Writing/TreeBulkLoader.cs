@@ -19,9 +19,9 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     private readonly byte[] _last = new byte[TreeLimits.KeyBytesMax];
     private int _lastLength;
     private (byte[] Key, byte[] Run) _leafKey = ([], []);    // the separator between the open leaf and the previous leaf
-    private Closed _closed;
+    private ClosedPage _lastClosed;
 
-    private readonly record struct Closed(PagePointer Page, long Summary, byte[] Key, byte[] Run);
+    private readonly record struct ClosedPage(PagePointer Page, long Summary, byte[] Key, byte[] Run);
 
     public TreeBulkLoader(StorePages store, TreeTransaction transaction, int tree)
     {
@@ -48,7 +48,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     {
         Invariant.Check(Count == 0 || key.SequenceCompareTo(LastKey) > 0);
         Span<byte> reference = stackalloc byte[RunReference.Bytes];
-        ReadOnlySpan<byte> inline = Shorten(key, ref reference);
+        ReadOnlySpan<byte> inline = SplitLongKey(key, ref reference);
         int info = value.Length | (isRun ? NodePage.RunFlag : 0);
         BulkLevel leaf = Level(0);
         if ((beginsLeaf && Count > 0) || !leaf.TryAdd(inline, reference, value, info))
@@ -71,7 +71,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         for (int level = 0; level < _levels.Count; level++)
         {
             Close(level);
-            root = _closed.Page;
+            root = _lastClosed.Page;
             if (level + 1 < _levels.Count)
                 AddClosed(level);
         }
@@ -80,7 +80,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     }
 
     // Returns the inline part of a key, and writes any remainder to an overflow run. The reference is empty if there is no remainder.
-    private ReadOnlySpan<byte> Shorten(ReadOnlySpan<byte> key, ref Span<byte> reference)
+    private ReadOnlySpan<byte> SplitLongKey(ReadOnlySpan<byte> key, ref Span<byte> reference)
     {
         if (key.Length <= TreeLimits.InlineKeyBytesMax(_pageSizeBytes))
         {
@@ -106,13 +106,13 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         Span<byte> reference = stackalloc byte[RunReference.Bytes];
         // As in NodeSplitter, a shortened key could fall inside the last fragment of the closed leaf.
         ReadOnlySpan<byte> separator = _tree == MetaPage.FragmentTree ? key : key[..(key.CommonPrefixLength(LastKey) + 1)];
-        ReadOnlySpan<byte> inline = Shorten(separator, ref reference);
+        ReadOnlySpan<byte> inline = SplitLongKey(separator, ref reference);
         _leafKey = (inline.ToArray(), reference.ToArray());
     }
 
     private void AddClosed(int level)
     {
-        Closed added = _closed;
+        ClosedPage added = _lastClosed;
         byte* payload = stackalloc byte[NodePage.BranchCellBytes];
         NodeBuilder.WriteChild(payload, added.Page, added.Summary);
         var child = new ReadOnlySpan<byte>(payload, NodePage.BranchCellBytes);
@@ -129,12 +129,12 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         BulkLevel open = _levels[level];
         _store.Space.Ensure(1, fromReserve: false);
         uint page = _store.FreeList.Take();
-        _transaction.Made.Add(page);
+        _transaction.Created.Add(page);
         NodePage staged = _staging.Stage(page);
         _builder.Build(staged, open.Entries, page, level, _transaction.Number);
-        var pointer = new PagePointer(page, PageChecksum.Of(new ReadOnlySpan<byte>(staged.At, _pageSizeBytes)));
+        var pointer = new PagePointer(page, PageChecksum.Of(new ReadOnlySpan<byte>(staged.Start, _pageSizeBytes)));
         (byte[] key, byte[] run) = level == 0 ? _leafKey : KeyOf(open.First);
-        _closed = new Closed(pointer, staged.Summarize(), key, run);
+        _lastClosed = new ClosedPage(pointer, staged.Summarize(), key, run);
         open.Clear();
     }
 

@@ -38,7 +38,7 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
         Tree = tree;
         Depth = 0;
         PagePointer pointer = Root.Root;
-        NodePage page = transaction.Own(ref pointer);
+        NodePage page = transaction.MakeWritable(ref pointer);
         Root = Root with { Root = pointer };
         _pages[0] = pointer;
         while (!page.IsLeaf)
@@ -48,7 +48,7 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
             _indexes[Depth] = index;
             PagePointer old = page.Child(index);
             pointer = old;
-            NodePage child = transaction.Own(ref pointer);
+            NodePage child = transaction.MakeWritable(ref pointer);
             if (pointer.Page != old.Page)
                 page.SetChild(index, pointer);
             _pages[++Depth] = pointer;
@@ -70,7 +70,7 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
     }
 
     /// <summary>Adjusts the entry counts along the path.</summary>
-    public void Recount(int change)
+    public void AdjustCounts(int change)
     {
         Root = Root with { Count = Root.Count + change };
         for (int depth = 0; depth < Depth; depth++)
@@ -81,7 +81,7 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
     }
 
     /// <summary>Records in the branches above a depth that the subtree has an overflow run.</summary>
-    public void NoteRun(int depth)
+    public void MarkHasRun(int depth)
     {
         for (int above = 0; above < depth; above++)
             Page(above).SetHasRuns(_indexes[above]);
@@ -95,8 +95,8 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
         byte* payload = stackalloc byte[NodePage.BranchCellBytes];
         NodeBuilder.WriteChild(payload, _pages[0], old.Summarize());
         NodePage page = Transaction.NewPage(out PagePointer pointer);
-        NodeEntry only = NodeEntry.FromBytes(null, 0, null, payload, NodePage.BranchCellBytes, 0);
-        builder.Build(page, new ReadOnlySpan<NodeEntry>(in only), pointer.Page, old.Level + 1, Transaction.Number);
+        NodeEntry onlyChild = NodeEntry.FromBytes(null, 0, null, payload, NodePage.BranchCellBytes, 0);
+        builder.Build(page, new ReadOnlySpan<NodeEntry>(in onlyChild), pointer.Page, old.Level + 1, Transaction.Number);
         Root = Root with { Root = pointer };
         Array.Copy(_pages, 0, _pages, 1, Depth + 1);
         Array.Copy(_indexes, 0, _indexes, 1, Depth + 1);

@@ -18,7 +18,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private const int VisitsPerPageMoved = 64;
     private const int FreeShare = 16;
     private const int FreePagesKeptMin = 64;
-    private const int RestingShare = 5;
+    private const int IdleShare = 5;
     private const int GainMin = 4;
     private const int FreePagesMin = 32;   // enough to copy one path, so that a move never grows the file
 
@@ -27,17 +27,17 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private int _tree;
     private uint _target;
     private int _movesMax;
-    private int _visits;
+    private int _visitsLeft;
     private long _runPagesLeft;
     private long _moved;       // pages replaced only to move them, since the last checkpoint
-    private long _made;
+    private long _pagesCreated;
 
     // The pages that the load replaced between the last two checkpoints. After opening, it is assumed to equal the free page count, so that no pages
     // move during log replay.
-    private long _inUse = store.FreeList.FreeCount;
+    private long _replacedByLoad = store.FreeList.FreeCount;
 
     // The pages that the history filled between the last two checkpoints. Compaction frees as many, and the next puts refill them.
-    private long _filled;
+    private long _filledByHistory;
 
     /// <summary>Whether more of the file is free than it should keep.</summary>
     public bool IsDue => store.FreeList.FreeCount > FreePagesKept;
@@ -46,25 +46,25 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     /// Whether shrinking can wait until the store is idle: most of the store is large values, and at most half of the file is free. Moving a large
     /// value costs as much as putting it.
     /// </summary>
-    public bool CanWaitForRest => store.FreeList.FreeCount <= UsedPages && 2 * store.Current.Marks[MetaPage.RunPagesMark] > UsedPages;
+    public bool CanWaitForIdle => store.FreeList.FreeCount <= UsedPages && 2 * store.Current.Marks[MetaPage.RunPagesMark] > UsedPages;
 
     /// <summary>The number of unused pages if it exceeds what an idle store needs, and otherwise 0.</summary>
-    public long PagesToSpare
+    public long SurplusPages
     {
         get
         {
             long unused = store.FreeList.FreeCount + store.FreeList.WaitingCount;
-            return unused > Math.Max(FreePagesKeptMin, UsedPages / RestingShare) ? unused : 0;
+            return unused > Math.Max(FreePagesKeptMin, UsedPages / IdleShare) ? unused : 0;
         }
     }
 
     /// <summary>The number of pages created since the store was opened, excluding maintenance. Thread-safe.</summary>
-    public long PagesMade => Volatile.Read(ref _made);
+    public long PagesCreated => Volatile.Read(ref _pagesCreated);
 
     private long FreePagesKept
         => Math.Max(Math.Max(FreePagesKeptMin, store.FreeList.PageCount / FreeShare), PagesForLoad);
 
-    private long PagesForLoad => Math.Min(_inUse + _inUse / 2, UsedPages) + Math.Min(_filled, UsedPages);
+    private long PagesForLoad => Math.Min(_replacedByLoad + _replacedByLoad / 2, UsedPages) + Math.Min(_filledByHistory, UsedPages);
 
     private long UsedPages => store.FreeList.PageCount - store.FreeList.FreeCount - store.FreeList.WaitingCount;
 
@@ -74,14 +74,15 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         => store.FreeList.FreeCount + store.FreeList.WaitingCount - FreePagesKept > GainMin * Math.Min(pagesReplaced, UsedPages);
 
     /// <summary>Counts a transaction that was published. Writer only.</summary>
-    public void NoteCommit(TreeTransaction transaction) => Volatile.Write(ref _made, _made + (transaction.CanWait ? 0 : transaction.Made.Count));
+    public void OnCommit(TreeTransaction transaction) =>
+        Volatile.Write(ref _pagesCreated, _pagesCreated + (transaction.IsMaintenance ? 0 : transaction.Created.Count));
 
     /// <summary>Records how many pages were replaced between the previous checkpoint and the checkpoint that just became durable.</summary>
-    public void NoteCheckpoint(long pagesReplaced, long bytesPut)
+    public void OnCheckpoint(long pagesReplaced, long bytesPut)
     {
         // About half of those bytes are old versions. A load that replaced no pages created no old versions.
-        _filled = Math.Min(bytesPut / 2 / store.PageSizeBytes, 2 * pagesReplaced);
-        _inUse = Math.Max(0, pagesReplaced - _moved);
+        _filledByHistory = Math.Min(bytesPut / 2 / store.PageSizeBytes, 2 * pagesReplaced);
+        _replacedByLoad = Math.Max(0, pagesReplaced - _moved);
         _moved = 0;
     }
 
@@ -94,16 +95,16 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         _target = (uint)Math.Max(_target, UsedPages);
         long replaced = transaction.OldPages;
         transaction.BeginChange(usesReserve: true);
-        bool goesOn = Walk(transaction, pagesMax);
+        bool hasMore = Walk(transaction, pagesMax);
         transaction.EndChange();
         _moved += transaction.OldPages - replaced;
-        return goesOn;
+        return hasMore;
     }
 
     private bool Walk(TreeTransaction transaction, int pagesMax)
     {
         _runPagesLeft = pagesMax;
-        for (_visits = pagesMax * VisitsPerPageMoved; _tree < MetaPage.RootCount; _tree++, _position = [])
+        for (_visitsLeft = pagesMax * VisitsPerPageMoved; _tree < MetaPage.RootCount; _tree++, _position = [])
         {
             _moves.Clear();
             _movesMax = pagesMax;
@@ -133,59 +134,59 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         NodePage page = transaction.Reader.Get(pointer);
         if (page.IsLeaf)
         {
-            long farPages = CountFarRunPages(page);
-            if (pointer.Page >= _target || farPages > 0)
+            long pagesToMove = CountRunPagesToMove(page);
+            if (pointer.Page >= _target || pagesToMove > 0)
                 _moves.Add(low);
-            _movesMax = (int)Math.Max(0, _movesMax - farPages);
+            _movesMax = (int)Math.Max(0, _movesMax - pagesToMove);
             return true;
         }
         for (int i = page.FindChild(_position, store.File); i < page.Count; i++)
         {
             PagePointer child = page.Child(i);
             byte[] key = i == 0 ? low : page.Key(i, store.File);
-            if (--_visits < 0 || _moves.Count >= _movesMax)
+            if (--_visitsLeft < 0 || _moves.Count >= _movesMax)
             {
                 _position = key;
                 return false;
             }
             // A branch is copied anyway if any page below it moves.
             int before = _moves.Count;
-            bool read = page.Level > 1 || (transaction.RunPages > 0 && !page.IsRunFree(i));
+            bool mustRead = page.Level > 1 || (transaction.RunPages > 0 && !page.IsRunFree(i));
             // Reading a leaf may need disk I/O, so count it like a move.
-            _visits -= read && page.Level == 1 ? VisitsPerPageMoved : 0;
-            if (read && !Visit(transaction, child, key))
+            _visitsLeft -= mustRead && page.Level == 1 ? VisitsPerPageMoved : 0;
+            if (mustRead && !Visit(transaction, child, key))
                 return false;
-            if (read)
+            if (mustRead)
                 page = transaction.Reader.Get(pointer);     // the recursive call ended the access that found this page
-            bool isFar = child.Page >= _target || (page.IsLong(i) && IsFar(page.KeyRun(i)));
-            if (isFar && _moves.Count == before)
+            bool isBeyondTarget = child.Page >= _target || (page.IsLongKey(i) && IsBeyondTarget(page.KeyRun(i)));
+            if (isBeyondTarget && _moves.Count == before)
                 _moves.Add(key);
         }
         return true;
     }
 
-    private long CountFarRunPages(NodePage leaf)
+    private long CountRunPagesToMove(NodePage leaf)
     {
         long pages = 0;
         for (int i = 0; i < leaf.Count; i++)
         {
-            if (leaf.IsLong(i))
-                pages += FarPages(leaf.KeyRun(i));
-            pages += FarPages(leaf.Reference(i).Run);
+            if (leaf.IsLongKey(i))
+                pages += PagesToMove(leaf.KeyRun(i));
+            pages += PagesToMove(leaf.Reference(i).Run);
         }
         return pages;
     }
 
-    private uint FarPages(RunReference run) => IsFar(run) ? run.PageCount(store.PageSizeBytes) : 0;
+    private uint PagesToMove(RunReference run) => IsBeyondTarget(run) ? run.PageCount(store.PageSizeBytes) : 0;
 
-    private bool IsFar(RunReference run) => run.Page + run.PageCount(store.PageSizeBytes) > _target;
+    private bool IsBeyondTarget(RunReference run) => run.Page + run.PageCount(store.PageSizeBytes) > _target;
 
     private void Move(TreeTransaction transaction, byte[] key)
     {
         if (store.FreeList.FreeCount < FreePagesMin)
             return;
         transaction.Reader.Pin();
-        transaction.MakeRoom();
+        transaction.SpillIfNeeded();
         path.Descend(transaction, _tree, key);
         for (int depth = 0; transaction.RunPages > 0 && depth <= path.Depth; depth++)
             MoveRuns(transaction, path.Page(depth));
@@ -195,7 +196,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     {
         for (int i = 0; i < page.Count; i++)
         {
-            if (page.IsLong(i) && TryMove(transaction, page.KeyRun(i), out RunReference moved))
+            if (page.IsLongKey(i) && TryMove(transaction, page.KeyRun(i), out RunReference moved))
                 page.SetKeyRun(i, moved);
             if (page.IsLeaf && TryMove(transaction, page.Reference(i).Run, out moved))
                 page.SetReference(i, ValueReference.ToRun(moved) with { Form = page.Reference(i).Form });
@@ -206,7 +207,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     {
         moved = run;
         // Accept any earlier gap. The gaps before the target never fit all runs, and one unmoved run would prevent truncation.
-        if (_runPagesLeft <= 0 || !IsFar(run) || !transaction.TryMoveRun(ref moved, before: run.Page))
+        if (_runPagesLeft <= 0 || !IsBeyondTarget(run) || !transaction.TryMoveRun(ref moved, before: run.Page))
             return false;
         _runPagesLeft -= run.PageCount(store.PageSizeBytes);
         return true;

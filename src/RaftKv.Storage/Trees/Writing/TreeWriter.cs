@@ -76,7 +76,7 @@ internal sealed unsafe class TreeWriter : IDisposable
         while (!entries.IsEmpty)
         {
             transaction.Reader.Pin();
-            FindLeaf(transaction, tree, entries[0].Rest);
+            FindLeaf(transaction, tree, entries[0].Suffix);
             entries = entries[_sequences.Put(entries)..];
         }
     }
@@ -85,7 +85,7 @@ internal sealed unsafe class TreeWriter : IDisposable
     public NodePage FindLeaf(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
     {
         Invariant.Check(key.Length <= TreeLimits.KeyBytesMax);
-        transaction.MakeRoom();     // spill before creating a first page, because an empty page must not be written
+        transaction.SpillIfNeeded();     // spill before creating a first page, because an empty page must not be written
         ref TreeRoot root = ref transaction.Trees[tree];
         if (root.Root.IsNone)
         {
@@ -102,7 +102,7 @@ internal sealed unsafe class TreeWriter : IDisposable
         NodePage leaf = Path.Page(Path.Depth);
         int info = value.Length | (isRun ? NodePage.RunFlag : 0);
         if (isRun)
-            Path.NoteRun(Path.Depth);
+            Path.MarkHasRun(Path.Depth);
         if (_isFound && TryOverwrite(leaf, _index, value, info))
             return;
         Span<byte> keyRun = stackalloc byte[RunReference.Bytes];
@@ -110,7 +110,7 @@ internal sealed unsafe class TreeWriter : IDisposable
         if (_isFound)
             leaf.Remove(_index);
         else
-            Path.Recount(1);
+            Path.AdjustCounts(1);
         fixed (byte* keyAt = key, valueAt = value, runAt = keyRun)
         {
             byte* run = inlineLength < key.Length ? runAt : null;
@@ -125,14 +125,14 @@ internal sealed unsafe class TreeWriter : IDisposable
         LastValue = default;
         if (!TreeReader.TryGet(transaction.Reader, transaction.Trees[tree].Root, key, out _, out _))
             return false;
-        transaction.MakeRoom();
+        transaction.SpillIfNeeded();
         NodePage leaf = Path.Descend(transaction, tree, key);
         int index = leaf.LowerBound(key, Path.File, out _);
         LastValue = leaf.Reference(index);
         transaction.FreeKeyRun(leaf, index);
         leaf.Remove(index);
-        Path.Recount(-1);
-        _merger.Shrink();
+        Path.AdjustCounts(-1);
+        _merger.RebalanceFromLeaf();
         return true;
     }
 
@@ -147,23 +147,23 @@ internal sealed unsafe class TreeWriter : IDisposable
     public long DeleteRange(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isOpen,
         bool keepsRuns = false)
     {
-        transaction.MakeRoom();
+        transaction.SpillIfNeeded();
         return isOpen || from.SequenceCompareTo(to) < 0 ? _deleter.Delete(transaction, tree, from, to, isOpen, keepsRuns) : 0;
     }
 
     // Returns the length of the key's inline part. For a long key, it also provides the reference to its existing or new overflow run.
     private int InlineLength(TreeTransaction transaction, NodePage leaf, int index, bool found, ReadOnlySpan<byte> key, Span<byte> keyRun)
     {
-        if (found && leaf.IsLong(index))
+        if (found && leaf.IsLongKey(index))
         {
             leaf.KeyRun(index).Write(keyRun);
-            return leaf.PrefixLength + leaf.RestLength(index);
+            return leaf.PrefixLength + leaf.SuffixLength(index);
         }
         if (key.Length <= TreeLimits.InlineKeyBytesMax(_pageSizeBytes))
             return key.Length;
         int length = TreeLimits.LongInlineBytes(_pageSizeBytes);
         transaction.WriteRun(key[length..]).Write(keyRun);
-        Path.NoteRun(Path.Depth);
+        Path.MarkHasRun(Path.Depth);
         return length;
     }
 
@@ -173,9 +173,9 @@ internal sealed unsafe class TreeWriter : IDisposable
         if (value.Length > old)
             return false;
         int valueOffset = leaf.CellOffset(index) + leaf.CellLength(index) - old;
-        leaf.LostBytes += old - value.Length;
-        *(ushort*)(leaf.At + leaf.CellOffset(index)) = (ushort)info;
-        value.CopyTo(new Span<byte>(leaf.At + valueOffset, value.Length));
+        leaf.FragmentedBytes += old - value.Length;
+        *(ushort*)(leaf.Start + leaf.CellOffset(index)) = (ushort)info;
+        value.CopyTo(new Span<byte>(leaf.Start + valueOffset, value.Length));
         return true;
     }
 

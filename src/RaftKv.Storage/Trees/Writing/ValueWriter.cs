@@ -22,7 +22,7 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
         packed = default;
         if (MetaPage.VersionOf(transaction.Marks) < MetaPage.PackingVersion || value.Length > ValueReference.CompressedBytesMax)
             return false;
-        int blockBytesMax = RandomBytes.Resemble(value) ? 0 : value.Length - (value.Length / SavedShareMin) - 1;
+        int blockBytesMax = RandomDataDetector.LooksRandom(value) ? 0 : value.Length - (value.Length / SavedShareMin) - 1;
         byte[] buffer = ArrayPool<byte>.Shared.Rent(value.Length);
         try
         {
@@ -45,15 +45,15 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
         List<ValueReference> freed = transaction.FreedFragments;
         if (freed.Count == 0)
             return;
-        freed.Sort(static (left, right) => left.Place.CompareTo(right.Place));
+        freed.Sort(static (left, right) => left.Location.CompareTo(right.Location));
         transaction.BeginChange(usesReserve: true);
         for (int first = 0, last = 0; last < freed.Count; last++)
         {
             // Consecutive values are removed together, which drops their leaves without reading them.
-            long end = freed[last].Place + freed[last].StoredLength;
-            if (last + 1 < freed.Count && freed[last + 1].Place == end + Fragments.Gap)
+            long end = freed[last].Location + freed[last].StoredLength;
+            if (last + 1 < freed.Count && freed[last + 1].Location == end + Fragments.Gap)
                 continue;
-            fragments.Remove(transaction, freed[first].Place, end);
+            fragments.Remove(transaction, freed[first].Location, end);
             first = last + 1;
         }
         freed.Clear();

@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Wal;
 public sealed class Lz4BlockCodec : IBlockCodec
 {
     // The encoding of an empty block: one token without literals or a match. The LZ4 library neither writes nor reads it.
-    private const byte NothingFollows = 0;
+    private const byte EmptyBlockToken = 0;
 
     private Lz4BlockCodec()
     {
@@ -26,7 +26,7 @@ public sealed class Lz4BlockCodec : IBlockCodec
             return 0;
         if (!source.IsEmpty)
             return Math.Max(0, LZ4Codec.Encode(source, destination));
-        destination[0] = NothingFollows;
+        destination[0] = EmptyBlockToken;
         return 1;
     }
 
@@ -34,7 +34,7 @@ public sealed class Lz4BlockCodec : IBlockCodec
     public bool TryDecompress(ReadOnlySpan<byte> source, Span<byte> destination)
     {
         if (source.IsEmpty || destination.IsEmpty)
-            return destination.IsEmpty && source is [NothingFollows];
+            return destination.IsEmpty && source is [EmptyBlockToken];
         return LZ4Codec.Decode(source, destination) == destination.Length;
     }
 }

@@ -28,7 +28,7 @@ internal readonly record struct RecordHeader
     private const int FlagsOffset = 17;
     private const int KindOffset = 18;
     private const int ZeroOffset = 19;
-    private const int BackOffset = 20;
+    private const int OffsetInWriteOffset = 20;
     private const int RawLengthOffset = 24;
     private const int EntriesOffset = 28;
     private const int StatesOffset = 32;
@@ -37,15 +37,15 @@ internal readonly record struct RecordHeader
     private const int IndexOffset = 48;
     private const int TagOffset = 56;
 
-    // Masks for the eight bytes that start at the type field. NeverSet has the bits that are always zero. TypeField has the type bits, which are
+    // Masks for the eight bytes that start at the type field. ZeroBitsMask has the bits that are always zero. TypeField has the type bits, which are
     // never all zero.
-    private static readonly ulong NeverSet = MemoryMarshal.Read<ulong>([0xF0, 0xFC, 0, 0xFF, 0, 0, 0, 0x80]);
+    private static readonly ulong ZeroBitsMask = MemoryMarshal.Read<ulong>([0xF0, 0xFC, 0, 0xFF, 0, 0, 0, 0x80]);
     private static readonly ulong TypeField = MemoryMarshal.Read<ulong>([0x0F, 0, 0, 0, 0, 0, 0, 0]);
 
     public uint Checksum { get; init; }
 
     /// <summary>The header checksum of the record before; the segment's seed for the first.</summary>
-    public uint Previous { get; init; }
+    public uint PreviousChecksum { get; init; }
 
     /// <summary>Payload bytes as stored, without padding.</summary>
     public int Length { get; init; }
@@ -60,7 +60,7 @@ internal readonly record struct RecordHeader
     public byte Kind { get; init; }
 
     /// <summary>The record's offset from the start of the write that contained it.</summary>
-    public int Back { get; init; }
+    public int OffsetInWrite { get; init; }
 
     /// <summary>Payload bytes before compression.</summary>
     public int RawLength { get; init; }
@@ -94,14 +94,14 @@ internal readonly record struct RecordHeader
     /// <summary>Writes every field but the checksum, which <see cref="Finish"/> adds.</summary>
     public void Write(Span<byte> header)
     {
-        BinaryPrimitives.WriteUInt32LittleEndian(header[PreviousOffset..], Previous);
+        BinaryPrimitives.WriteUInt32LittleEndian(header[PreviousOffset..], PreviousChecksum);
         BinaryPrimitives.WriteInt32LittleEndian(header[LengthOffset..], Length);
         BinaryPrimitives.WriteUInt32LittleEndian(header[PayloadChecksumOffset..], PayloadChecksum);
         header[TypeOffset] = (byte)Type;
         header[FlagsOffset] = (byte)Flags;
         header[KindOffset] = Kind;
         header[ZeroOffset] = 0;
-        BinaryPrimitives.WriteInt32LittleEndian(header[BackOffset..], Back);
+        BinaryPrimitives.WriteInt32LittleEndian(header[OffsetInWriteOffset..], OffsetInWrite);
         BinaryPrimitives.WriteInt32LittleEndian(header[RawLengthOffset..], RawLength);
         BinaryPrimitives.WriteUInt32LittleEndian(header[EntriesOffset..], Entries);
         BinaryPrimitives.WriteUInt32LittleEndian(header[StatesOffset..], States);
@@ -111,7 +111,7 @@ internal readonly record struct RecordHeader
         BinaryPrimitives.WriteInt64LittleEndian(header[TagOffset..], Tag);
     }
 
-    /// <summary>Computes and writes the checksum; returns it, as the next record's <see cref="Previous"/>.</summary>
+    /// <summary>Computes and writes the checksum; returns it, as the next record's <see cref="PreviousChecksum"/>.</summary>
     public static uint Finish(Span<byte> header, uint seed, long offset)
     {
         uint checksum = Crc32C.Compute(Salt(seed, offset), header[ChecksumBytes..Bytes]);
@@ -123,13 +123,13 @@ internal readonly record struct RecordHeader
     public static RecordHeader Read(ReadOnlySpan<byte> header) => new()
     {
         Checksum = BinaryPrimitives.ReadUInt32LittleEndian(header),
-        Previous = BinaryPrimitives.ReadUInt32LittleEndian(header[PreviousOffset..]),
+        PreviousChecksum = BinaryPrimitives.ReadUInt32LittleEndian(header[PreviousOffset..]),
         Length = BinaryPrimitives.ReadInt32LittleEndian(header[LengthOffset..]),
         PayloadChecksum = BinaryPrimitives.ReadUInt32LittleEndian(header[PayloadChecksumOffset..]),
         Type = (RecordType)header[TypeOffset],
         Flags = (RecordFlags)header[FlagsOffset],
         Kind = header[KindOffset],
-        Back = BinaryPrimitives.ReadInt32LittleEndian(header[BackOffset..]),
+        OffsetInWrite = BinaryPrimitives.ReadInt32LittleEndian(header[OffsetInWriteOffset..]),
         RawLength = BinaryPrimitives.ReadInt32LittleEndian(header[RawLengthOffset..]),
         Entries = BinaryPrimitives.ReadUInt32LittleEndian(header[EntriesOffset..]),
         States = BinaryPrimitives.ReadUInt32LittleEndian(header[StatesOffset..]),
@@ -143,15 +143,15 @@ internal readonly record struct RecordHeader
     /// returns the first offset that has no room for a whole header.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public static int FindPossible(ReadOnlySpan<byte> bytes)
+    public static int FindCandidate(ReadOnlySpan<byte> bytes)
     {
-        ulong neverSet = NeverSet;
+        ulong zeroBits = ZeroBitsMask;
         ulong type = TypeField;
         int at = 0;
         for (; at + TypeOffset + Vector256<byte>.Count <= bytes.Length; at += Vector256<byte>.Count)
         {
             Vector256<ulong> fields = Vector256.Create(bytes.Slice(at + TypeOffset, Vector256<byte>.Count)).AsUInt64();
-            Vector256<ulong> isSane = Vector256.Equals(fields & Vector256.Create(neverSet), Vector256<ulong>.Zero);
+            Vector256<ulong> isSane = Vector256.Equals(fields & Vector256.Create(zeroBits), Vector256<ulong>.Zero);
             Vector256<ulong> isNone = Vector256.Equals(fields & Vector256.Create(type), Vector256<ulong>.Zero);
             if (Vector256.AndNot(isSane, isNone) != Vector256<ulong>.Zero)
                 break;
@@ -160,7 +160,7 @@ internal readonly record struct RecordHeader
         for (; at + Bytes <= bytes.Length; at += AlignmentBytes)
         {
             ulong fields = MemoryMarshal.Read<ulong>(bytes[(at + TypeOffset)..]);
-            if ((fields & neverSet) == 0 && (fields & type) != 0)
+            if ((fields & zeroBits) == 0 && (fields & type) != 0)
                 break;
         }
 
@@ -180,10 +180,10 @@ internal readonly record struct RecordHeader
         if (BinaryPrimitives.ReadUInt32LittleEndian(header) != Crc32C.Compute(Salt(seed, offset), header[ChecksumBytes..Bytes]))
             return false;
         RecordHeader read = Read(header);
-        bool sane = read.Length is >= 0 and <= PayloadBytesMax && read.RawLength is >= 0 and <= PayloadBytesMax
-            && read.Back >= 0 && read.Back <= offset - SegmentHeader.AreaBytes && read.Index >= 0 && read.Group >= 0;
-        if (sane)
+        bool isValid = read.Length is >= 0 and <= PayloadBytesMax && read.RawLength is >= 0 and <= PayloadBytesMax
+            && read.OffsetInWrite >= 0 && read.OffsetInWrite <= offset - SegmentHeader.AreaBytes && read.Index >= 0 && read.Group >= 0;
+        if (isValid)
             result = read;
-        return sane;
+        return isValid;
     }
 }

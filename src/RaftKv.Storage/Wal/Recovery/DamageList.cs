@@ -11,30 +11,30 @@ internal sealed class DamageList
     public int Count => _findings.Count;
 
     /// <summary>Whether any finding at or after the given index may have destroyed records that are not identified yet.</summary>
-    public bool IsOpenFrom(int first) => _findings.FindIndex(first, finding => !finding.Damage.LossIsKnown) >= 0;
+    public bool HasUnknownLossFrom(int first) => _findings.FindIndex(first, finding => !finding.Damage.LossIsKnown) >= 0;
 
     /// <summary>Whether a group's last state is lost.</summary>
     public bool LacksState(long group) => _findings.Exists(finding => finding.Lost.Exists(loss => loss.Group == group && loss.State));
 
-    public void Add(WalDamageKind kind, string file, long offset, long bytes, string what, bool lossIsKnown) =>
-        _findings.Add(new Finding(new WalDamage(kind, file, offset, bytes, what, [], lossIsKnown)));
+    public void Add(WalDamageKind kind, string file, long offset, long bytes, string description, bool lossIsKnown) =>
+        _findings.Add(new Finding(new WalDamage(kind, file, offset, bytes, description, [], lossIsKnown)));
 
     /// <summary>Attributes lost entries to the latest finding.</summary>
-    public void LoseEntries(long group, long first, long last)
+    public void RecordLostEntries(long group, long first, long last)
     {
         if (!IsEmpty && first <= last)
             _findings[^1].Lost.Add(new WalLoss(group, first, last, false));
     }
 
     /// <summary>Attributes a lost state to the latest finding.</summary>
-    public void LoseState(long group)
+    public void RecordLostState(long group)
     {
         if (!IsEmpty)
             _findings[^1].Lost.Add(new WalLoss(group, 1, 0, true));
     }
 
     /// <summary>Removes an entry from the losses, because a later record repaired it.</summary>
-    public void FindEntry(long group, long index)
+    public void MarkEntryRepaired(long group, long index)
     {
         foreach (Finding finding in _findings)
         {
@@ -51,14 +51,14 @@ internal sealed class DamageList
     }
 
     /// <summary>Removes a group's state from the losses, because a later record replaced it.</summary>
-    public void FindState(long group)
+    public void MarkStateReplaced(long group)
     {
         foreach (Finding finding in _findings)
             finding.Lost.RemoveAll(loss => loss.Group == group && loss.State);
     }
 
     /// <summary>Marks all losses so far as known, because every group's counters were found after the damage.</summary>
-    public void Account()
+    public void MarkLossesKnown()
     {
         foreach (Finding finding in _findings)
             finding.Damage = finding.Damage with { LossIsKnown = true };

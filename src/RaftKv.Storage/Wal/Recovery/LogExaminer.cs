@@ -11,15 +11,15 @@ namespace RaftKv.Storage.Wal;
 internal sealed class LogExaminer : IDisposable
 {
     private readonly SortedDictionary<long, SegmentCandidate> _candidates = [];
-    private readonly LogReplay _replay = new();
-    private readonly bool _readsBeside;
+    private readonly WalReplay _replay = new();
+    private readonly bool _readsAhead;
 
     /// <summary>Opens the files of a log.</summary>
     /// <param name="directory">The directory.</param>
-    /// <param name="readsBeside">Whether to read the next segment ahead on a background thread.</param>
-    public LogExaminer(IStorageDirectory directory, bool readsBeside)
+    /// <param name="readsAhead">Whether to read the next segment ahead on a background thread.</param>
+    public LogExaminer(IStorageDirectory directory, bool readsAhead)
     {
-        _readsBeside = readsBeside;
+        _readsAhead = readsAhead;
         try
         {
             foreach (string name in directory.List())
@@ -48,13 +48,13 @@ internal sealed class LogExaminer : IDisposable
     public List<SegmentScan> Scans { get; } = [];
 
     /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
-    public long Oldest { get; private set; }
+    public long OldestSegment { get; private set; }
 
-    public SortedDictionary<long, GroupLog> Groups => _replay.Groups;
+    public SortedDictionary<long, WalGroupIndex> Groups => _replay.Groups;
 
     public List<WalDamage> Damage => _replay.Damage.ToList();
 
-    public List<long> DoubtfulGroups => _replay.Doubtful;
+    public List<long> DoubtfulGroups => _replay.DoubtfulGroups;
 
     public WalTornTail? TornTail =>
         Scans.Count > 0 && Scans[^1].IsTorn
@@ -62,7 +62,7 @@ internal sealed class LogExaminer : IDisposable
             : null;
 
     /// <summary>The header checksum of the last record before the last segment; 0 if there is only one segment.</summary>
-    public uint SealChecksum => Scans.Count > 1 ? Scans[^2].Chain : 0;
+    public uint SealChecksum => Scans.Count > 1 ? Scans[^2].LastChecksum : 0;
 
     public void Dispose()
     {
@@ -77,19 +77,19 @@ internal sealed class LogExaminer : IDisposable
     public void Read(Action<WalProgress>? progress)
     {
         CheckFormat();
-        (Oldest, long latest) = FindBounds();
-        _replay.Oldest = Oldest;
-        for (long sequence = Oldest; sequence <= latest; sequence++)
+        (OldestSegment, long latest) = FindBounds();
+        _replay.OldestSegment = OldestSegment;
+        for (long sequence = OldestSegment; sequence <= latest; sequence++)
         {
-            progress?.Invoke(new WalProgress(SegmentHeader.FileName(sequence), (int)(sequence - Oldest), (int)(latest - Oldest + 1)));
+            progress?.Invoke(new WalProgress(SegmentHeader.FileName(sequence), (int)(sequence - OldestSegment), (int)(latest - OldestSegment + 1)));
             if (sequence < latest)
-                BeginToRead(sequence + 1);
+                StartReadAhead(sequence + 1);
             ReadSegment(sequence, isLast: sequence == latest);
         }
 
         if (Scans[^1].IsSealed)
             ReadSuccessor(latest + 1);
-        if (Scans[^1].EndsUnread)
+        if (Scans[^1].HasUnreadableEnd)
             throw new StorageCorruptException(Segments[^1].Name, Scans[^1].End, "the device cannot read the end of the log");
     }
 
@@ -98,12 +98,12 @@ internal sealed class LogExaminer : IDisposable
         string name = SegmentHeader.FileName(sequence);
         if (!_candidates.TryGetValue(sequence, out SegmentCandidate? candidate))
         {
-            const string what = "the segment is missing, although the log continues after it";
-            _replay.Damage.Add(WalDamageKind.MissingSegment, name, 0, 0, what, lossIsKnown: false);
+            const string description = "the segment is missing, although the log continues after it";
+            _replay.Damage.Add(WalDamageKind.MissingSegment, name, 0, 0, description, lossIsKnown: false);
             return;
         }
 
-        if (candidate.Flaw is { } flaw)
+        if (candidate.Damage is { } flaw)
         {
             _replay.Damage.Add(flaw.Kind, name, flaw.Offset, flaw.Bytes, flaw.What, lossIsKnown: false);
             return;
@@ -113,8 +113,8 @@ internal sealed class LogExaminer : IDisposable
         SegmentScan scan = candidate.ReadRecords();
         if (BreaksTheChain(sequence, scan))
         {
-            const string what = "the segment does not follow the one before";
-            _replay.Damage.Add(WalDamageKind.Records, name, SegmentHeader.AreaBytes, 0, what, lossIsKnown: false);
+            const string description = "the segment does not follow the one before";
+            _replay.Damage.Add(WalDamageKind.Records, name, SegmentHeader.AreaBytes, 0, description, lossIsKnown: false);
         }
 
         Segments.Add(segment);
@@ -122,14 +122,15 @@ internal sealed class LogExaminer : IDisposable
         _replay.Apply(segment, scan);
         if (isLast || scan.IsSealed)
             return;
-        long rest = candidate.Header.FileBytes - scan.End;
-        _replay.Damage.Add(WalDamageKind.Records, name, scan.End, rest, "the segment is truncated, although a later segment is in use", false);
+        long remainingBytes = candidate.Header.FileBytes - scan.End;
+        _replay.Damage.Add(
+            WalDamageKind.Records, name, scan.End, remainingBytes, "the segment is truncated, although a later segment is in use", false);
     }
 
-    private void BeginToRead(long sequence)
+    private void StartReadAhead(long sequence)
     {
-        if (_readsBeside && _candidates.TryGetValue(sequence, out SegmentCandidate? candidate) && candidate.IsSound)
-            candidate.BeginToRead();
+        if (_readsAhead && _candidates.TryGetValue(sequence, out SegmentCandidate? candidate) && candidate.IsValid)
+            candidate.StartReadAhead();
     }
 
     /// <summary>Whether a segment's start record and the previous segment's seal are both intact, but do not match.</summary>
@@ -138,7 +139,7 @@ internal sealed class LogExaminer : IDisposable
         if (Segments.Count == 0 || Segments[^1].Header.Sequence != sequence - 1 || !Scans[^1].IsSealed || scan.Records.Count == 0)
             return false;
         ScannedRecord first = scan.Records[0];
-        return first.Header.Type == RecordType.SegmentStart && first.Header.Tag != Scans[^1].Chain;
+        return first.Header.Type == RecordType.SegmentStart && first.Header.Tag != Scans[^1].LastChecksum;
     }
 
     /// <summary>Reads the segment after a sealed last segment. It was prepared but has not been used yet.</summary>
@@ -147,7 +148,7 @@ internal sealed class LogExaminer : IDisposable
         string name = SegmentHeader.FileName(sequence);
         if (!_candidates.TryGetValue(sequence, out SegmentCandidate? candidate))
             throw new StorageCorruptException(name, 0, "the segment is missing, although the previous segment refers to it");
-        if (candidate.Flaw is { } flaw)
+        if (candidate.Damage is { } flaw)
             throw new StorageCorruptException(name, flaw.Offset, flaw.What);
         Segments.Add(new Segment(candidate.Header, candidate.File));
         Scans.Add(candidate.ReadRecords());
@@ -158,15 +159,15 @@ internal sealed class LogExaminer : IDisposable
         SegmentCandidate? first = null;
         foreach (SegmentCandidate candidate in _candidates.Values)
         {
-            if (candidate.Flaw is { Kind: WalDamageKind.NewerFormat } flaw)
+            if (candidate.Damage is { Kind: WalDamageKind.NewerFormat } flaw)
                 throw new WalFormatException(flaw);
-            if (!candidate.IsSound)
+            if (!candidate.IsValid)
                 continue;
             first ??= candidate;
             if (candidate.Header.Identity == first.Header.Identity)
                 continue;
-            const string what = "the segment belongs to a different log than the previous segments";
-            throw new WalFormatException(new WalDamage(WalDamageKind.ForeignSegment, candidate.File.Name, 0, 0, what, [], false));
+            const string description = "the segment belongs to a different log than the previous segments";
+            throw new WalFormatException(new WalDamage(WalDamageKind.ForeignSegment, candidate.File.Name, 0, 0, description, [], false));
         }
     }
 
@@ -176,22 +177,22 @@ internal sealed class LogExaminer : IDisposable
         long latest = 0;
         foreach (SegmentCandidate candidate in _candidates.Values.Reverse())
         {
-            if (!candidate.IsSound)
+            if (!candidate.IsValid)
                 continue;
             // If this segment is unused, the log ends in the previous segment, so read that ahead.
             if (candidate.LooksUnused)
-                BeginToRead(candidate.Sequence - 1);
+                StartReadAhead(candidate.Sequence - 1);
             if (!candidate.ReadRecords().IsStarted)
                 continue;
             latest = Math.Max(latest, candidate.Sequence);
-            if (candidate.ReadRecords().Oldest is > 0 and long oldest)
+            if (candidate.ReadRecords().OldestSegment is > 0 and long oldest)
                 return (oldest, latest);
         }
 
         SegmentCandidate first = _candidates.Values.First();
         if (latest > 0)
             return (first.Sequence, latest);
-        if (first.Flaw is { } flaw)
+        if (first.Damage is { } flaw)
             throw new StorageCorruptException(flaw.File, flaw.Offset, flaw.What);
         if (first.Sequence != 1)
             throw new StorageCorruptException(SegmentHeader.FileName(first.Sequence - 1), 0, "the segment is missing");

@@ -17,15 +17,15 @@ internal static class LogOpener
             List<WalDamage> damage = examiner.Damage;
             if (damage.Count > 0 && !options.KeepWhatFollowsDamage)
                 throw new StorageCorruptException(damage[0].File, damage[0].Offset, damage[0].What);
-            damage.ForEach(found => files.Distrust(found.File));
+            damage.ForEach(finding => files.MarkDamaged(finding.File));
             // A killed or failed process may have left records and a segment name unflushed. They are readable and will be treated as durable, so
             // flush them now. A seal must be durable before anything is written after it.
             if (!examiner.Scans[^1].IsStarted && examiner.Segments.Count > 1)
                 examiner.Segments[^2].File.Flush();
             examiner.Segments[^1].File.Flush();
             directory.Flush();
-            SetAside(examiner, files);
-            return Recovered(examiner, files, damage);
+            RecycleUnneededFiles(examiner, files);
+            return BuildRecoveredLog(examiner, files, damage);
         }
         catch
         {
@@ -39,7 +39,7 @@ internal static class LogOpener
         SegmentCandidate? unfinished = examiner.Candidates.FirstOrDefault();
         WalTornTail? torn = unfinished is null ? null : new WalTornTail(unfinished.File.Name, 0, unfinished.File.Length);
         examiner.Dispose();
-        long identity = options.Identity != 0 ? options.Identity : SegmentFiles.DrawIdentity();
+        long identity = options.Identity != 0 ? options.Identity : SegmentFiles.GenerateIdentity();
         Segment segment = files.Prepare(identity, 1, 0);
         return new RecoveredLog
         {
@@ -47,9 +47,9 @@ internal static class LogOpener
             Segments = [segment],
             Groups = [],
             Files = files,
-            Oldest = 1,
+            OldestSegment = 1,
             End = SegmentHeader.AreaBytes,
-            Chain = segment.Header.Seed,
+            LastChecksum = segment.Header.Seed,
             LeftoverEnd = SegmentHeader.AreaBytes,
             IsStarted = false,
             SealChecksum = 0,
@@ -57,7 +57,7 @@ internal static class LogOpener
         };
     }
 
-    private static RecoveredLog Recovered(LogExaminer examiner, SegmentFiles files, List<WalDamage> damage)
+    private static RecoveredLog BuildRecoveredLog(LogExaminer examiner, SegmentFiles files, List<WalDamage> damage)
     {
         SegmentScan last = examiner.Scans[^1];
         return new RecoveredLog
@@ -66,12 +66,12 @@ internal static class LogOpener
             Segments = examiner.Segments,
             Groups = examiner.Groups,
             Files = files,
-            Oldest = examiner.Oldest,
+            OldestSegment = examiner.OldestSegment,
             End = last.End,
-            Chain = last.Chain,
+            LastChecksum = last.LastChecksum,
             LeftoverEnd = last.IsTorn ? last.LeftoverEnd : last.End,
             IsStarted = last.IsStarted,
-            HasDamagedStart = last.IsStarted && !last.HasSoundStart,
+            HasDamagedStart = last.IsStarted && !last.HasIntactStart,
             SealChecksum = examiner.SealChecksum,
             Report = new WalRecoveryReport
             {
@@ -80,19 +80,19 @@ internal static class LogOpener
                 TornTail = examiner.TornTail,
                 Damage = damage,
                 DoubtfulGroups = examiner.DoubtfulGroups,
-                MayLackGroups = damage.Exists(found => !found.LossIsKnown),
+                MayLackGroups = damage.Exists(finding => !finding.LossIsKnown),
             },
         };
     }
 
     /// <summary>Recycles the files that are not needed: released segments, and a segment that was prepared but never used.</summary>
-    private static void SetAside(LogExaminer examiner, SegmentFiles files)
+    private static void RecycleUnneededFiles(LogExaminer examiner, SegmentFiles files)
     {
         long last = examiner.Segments[^1].Header.Sequence;
         foreach (SegmentCandidate candidate in examiner.Candidates)
         {
-            bool isNeeded = candidate.Sequence >= examiner.Oldest && candidate.Sequence <= last;
-            if (isNeeded && candidate.IsSound)
+            bool isNeeded = candidate.Sequence >= examiner.OldestSegment && candidate.Sequence <= last;
+            if (isNeeded && candidate.IsValid)
                 continue;
             candidate.Dispose();
             if (!isNeeded)

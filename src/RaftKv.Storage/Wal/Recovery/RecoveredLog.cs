@@ -8,18 +8,18 @@ internal sealed class RecoveredLog
     /// <summary>The segments that the log still needs, in order. New records are appended to the last one.</summary>
     public required List<Segment> Segments { get; init; }
 
-    public required SortedDictionary<long, GroupLog> Groups { get; init; }
+    public required SortedDictionary<long, WalGroupIndex> Groups { get; init; }
 
     public required SegmentFiles Files { get; init; }
 
     /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
-    public required long Oldest { get; init; }
+    public required long OldestSegment { get; init; }
 
     /// <summary>Where the next record goes in the last segment.</summary>
     public required long End { get; init; }
 
     /// <summary>The header checksum of the last record.</summary>
-    public required uint Chain { get; init; }
+    public required uint LastChecksum { get; init; }
 
     /// <summary>Where leftovers of an unfinished write end; they are zeroed before anything is appended.</summary>
     public required long LeftoverEnd { get; init; }

@@ -10,7 +10,7 @@ internal sealed class SegmentCandidate : IDisposable
 
     private bool _hasHeader;
     private SegmentScan? _scan;
-    private Thread? _reading;
+    private Thread? _readThread;
     private ExceptionDispatchInfo? _failure;
 
     private SegmentCandidate(long sequence, IStorageFile file)
@@ -26,9 +26,9 @@ internal sealed class SegmentCandidate : IDisposable
     public SegmentHeader Header { get; private set; }
 
     /// <summary>The reason that the file is not a valid segment for its name, or null.</summary>
-    public WalDamage? Flaw { get; private set; }
+    public WalDamage? Damage { get; private set; }
 
-    public bool IsSound => Flaw is null;
+    public bool IsValid => Damage is null;
 
     /// <summary>Whether the first record's position is all zeros, as in a segment that was prepared but not used.</summary>
     public bool LooksUnused { get; private set; }
@@ -59,12 +59,12 @@ internal sealed class SegmentCandidate : IDisposable
     }
 
     /// <summary>Starts reading the records on a background thread. <see cref="ReadRecords"/> returns them or rethrows the error.</summary>
-    public void BeginToRead()
+    public void StartReadAhead()
     {
-        if (_scan is not null || _reading is not null)
+        if (_scan is not null || _readThread is not null)
             return;
-        _reading = new Thread(TryRead) { IsBackground = true, Name = "RaftKv log opening" };
-        _reading.Start();
+        _readThread = new Thread(TryRead) { IsBackground = true, Name = "RaftKv log opening" };
+        _readThread.Start();
     }
 
     public void Dispose()
@@ -75,8 +75,8 @@ internal sealed class SegmentCandidate : IDisposable
 
     private void WaitForReading()
     {
-        _reading?.Join();
-        _reading = null;
+        _readThread?.Join();
+        _readThread = null;
     }
 
     private void TryRead()
@@ -102,7 +102,7 @@ internal sealed class SegmentCandidate : IDisposable
         if (!SegmentHeader.TryRead(area.AsSpan(0, CopyBytes), out SegmentHeader header, out int version)
             && !SegmentHeader.TryRead(area.AsSpan(SegmentHeader.SecondCopyOffset, CopyBytes), out header, out version))
         {
-            Blame(WalDamageKind.UnreadableSegment, 0, "neither copy of the segment header is intact");
+            SetDamage(WalDamageKind.UnreadableSegment, 0, "neither copy of the segment header is intact");
             return;
         }
 
@@ -110,13 +110,14 @@ internal sealed class SegmentCandidate : IDisposable
         Header = header;
         LooksUnused = area.AsSpan(SegmentHeader.AreaBytes).IndexOfAnyExcept((byte)0) < 0;
         if (version != SegmentHeader.Version)
-            Blame(WalDamageKind.NewerFormat, 0, $"the segment has format version {version}; the latest known is {SegmentHeader.Version}");
+            SetDamage(WalDamageKind.NewerFormat, 0, $"the segment has format version {version}; the latest known is {SegmentHeader.Version}");
         else if (header.Sequence != Sequence)
-            Blame(WalDamageKind.UnreadableSegment, 0, $"the segment has the number {header.Sequence} in its header, but {Sequence} in its file name");
+            SetDamage(
+                WalDamageKind.UnreadableSegment, 0, $"the segment has the number {header.Sequence} in its header, but {Sequence} in its file name");
         else if (File.Length < header.FileBytes)
-            Blame(WalDamageKind.UnreadableSegment, File.Length, $"the file was truncated: it had {header.FileBytes} bytes");
+            SetDamage(WalDamageKind.UnreadableSegment, File.Length, $"the file was truncated: it had {header.FileBytes} bytes");
     }
 
-    private void Blame(WalDamageKind kind, long offset, string what) =>
-        Flaw = new WalDamage(kind, File.Name, offset, 0, what, [], LossIsKnown: false);
+    private void SetDamage(WalDamageKind kind, long offset, string description) =>
+        Damage = new WalDamage(kind, File.Name, offset, 0, description, [], LossIsKnown: false);
 }

@@ -6,9 +6,9 @@ internal readonly record struct ScannedRecord(long Offset, RecordHeader Header, 
 /// <summary>A range of a segment whose records are damaged.</summary>
 /// <param name="Offset">The first byte.</param>
 /// <param name="EndOffset">The offset of the next intact record, or the end of the file.</param>
-/// <param name="Known">The record's header, if only its payload is damaged.</param>
+/// <param name="IntactHeader">The record's header, if only its payload is damaged.</param>
 /// <param name="RecordsBefore">The number of intact records before the range.</param>
-internal readonly record struct DamagedRange(long Offset, long EndOffset, RecordHeader? Known, int RecordsBefore);
+internal readonly record struct DamagedRange(long Offset, long EndOffset, RecordHeader? IntactHeader, int RecordsBefore);
 
 /// <summary>What is in one segment file.</summary>
 internal sealed class SegmentScan
@@ -23,7 +23,7 @@ internal sealed class SegmentScan
     public required long End { get; init; }
 
     /// <summary>The header checksum of the last record, damaged or not; the seed when there is none.</summary>
-    public required uint Chain { get; init; }
+    public required uint LastChecksum { get; init; }
 
     /// <summary>The end of the bytes that could be mistaken for records of an unfinished write.</summary>
     public required long LeftoverEnd { get; init; }
@@ -34,25 +34,26 @@ internal sealed class SegmentScan
     /// <summary>
     /// Whether a read error occurred at <see cref="End"/> or where the last incomplete batch ends. The unreadable bytes may hold a durable record.
     /// </summary>
-    public required bool EndsUnread { get; init; }
+    public required bool HasUnreadableEnd { get; init; }
 
     /// <summary>Whether the segment was ever written to, even if none of its records is intact.</summary>
     public bool IsStarted => Records.Count > 0 || Damage.Count > 0;
 
     /// <summary>Whether the segment's start block is intact. It lists all groups, so any other group had no earlier records.</summary>
-    public bool HasSoundStart
+    public bool HasIntactStart
     {
         get
         {
-            int ends = Records.FindIndex(record => record.Header.EndsBatch);
-            return ends >= 0 && Records[0].Header.Type == RecordType.SegmentStart && Damage.TrueForAll(range => range.RecordsBefore > ends);
+            int firstBatchEnd = Records.FindIndex(record => record.Header.EndsBatch);
+            return firstBatchEnd >= 0 && Records[0].Header.Type == RecordType.SegmentStart
+                && Damage.TrueForAll(range => range.RecordsBefore > firstBatchEnd);
         }
     }
 
     public bool IsSealed => Records.Count > 0 && Records[^1].Header.Type == RecordType.Seal;
 
     /// <summary>The oldest segment needed, according to the latest record that specifies it. 0 if no record does.</summary>
-    public long Oldest
+    public long OldestSegment
     {
         get
         {

@@ -13,8 +13,8 @@ internal sealed class SegmentScanner
     private readonly SegmentWindow _window;
     private readonly uint _seed;
     private readonly List<ScannedRecord> _records = [];
-    private readonly List<DamagedRange> _bad = [];
-    private uint? _chain;
+    private readonly List<DamagedRange> _damagedRanges = [];
+    private uint? _lastChecksum;
     private long _latestWrite;
     private long _validEnd = SegmentHeader.AreaBytes;
 
@@ -22,29 +22,29 @@ internal sealed class SegmentScanner
     {
         _window = window;
         _seed = seed;
-        _chain = seed;
+        _lastChecksum = seed;
     }
 
     public static SegmentScan Scan(IStorageFile file, SegmentHeader header)
     {
         SegmentScanner scanner = new(new SegmentWindow(file, Math.Min(file.Length, header.FileBytes)), header.Seed);
-        scanner.Walk();
-        return scanner.Conclude();
+        scanner.ReadRecords();
+        return scanner.BuildResult();
     }
 
-    private void Walk()
+    private void ReadRecords()
     {
         long position = SegmentHeader.AreaBytes;
         while (true)
         {
-            bool headerIsSound = TryHeader(position, out RecordHeader header);
-            bool inOrder = headerIsSound && (_chain is null || header.Previous == _chain);
+            bool isHeaderValid = TryReadHeader(position, out RecordHeader header);
+            bool inOrder = isHeaderValid && (_lastChecksum is null || header.PreviousChecksum == _lastChecksum);
             if (inOrder)
-                _latestWrite = Math.Max(_latestWrite, position - header.Back);
-            if (inOrder && TryPayload(position, header, out byte[]? kept))
+                _latestWrite = Math.Max(_latestWrite, position - header.OffsetInWrite);
+            if (inOrder && TryReadPayload(position, header, out byte[]? payload))
             {
-                _records.Add(new ScannedRecord(position, header, kept));
-                _chain = header.Checksum;
+                _records.Add(new ScannedRecord(position, header, payload));
+                _lastChecksum = header.Checksum;
                 position += header.Size;
                 _validEnd = position;
                 if (header.Type == RecordType.Seal)
@@ -52,9 +52,9 @@ internal sealed class SegmentScanner
                 continue;
             }
 
-            long next = inOrder ? position + header.Size : FindHeader(headerIsSound ? position : position + RecordHeader.AlignmentBytes);
-            _bad.Add(new DamagedRange(position, next, inOrder ? header : null, _records.Count));
-            _chain = inOrder ? header.Checksum : null;
+            long next = inOrder ? position + header.Size : FindHeader(isHeaderValid ? position : position + RecordHeader.AlignmentBytes);
+            _damagedRanges.Add(new DamagedRange(position, next, inOrder ? header : null, _records.Count));
+            _lastChecksum = inOrder ? header.Checksum : null;
             if (next >= _window.Length)
                 return;
             position = next;
@@ -62,49 +62,49 @@ internal sealed class SegmentScanner
         }
     }
 
-    private SegmentScan Conclude()
+    private SegmentScan BuildResult()
     {
-        int torn = _bad.FindIndex(range => range.Offset >= _latestWrite);
-        int kept = torn >= 0 ? _bad[torn].RecordsBefore : _records.Count;
-        long breaksAt = torn >= 0 ? _bad[torn].Offset : _validEnd;
-        int lastDamage = torn > 0 ? _bad[torn - 1].RecordsBefore : 0;
-        if (torn >= 0)
+        int tornIndex = _damagedRanges.FindIndex(range => range.Offset >= _latestWrite);
+        int keptCount = tornIndex >= 0 ? _damagedRanges[tornIndex].RecordsBefore : _records.Count;
+        long breaksAt = tornIndex >= 0 ? _damagedRanges[tornIndex].Offset : _validEnd;
+        int lastDamage = tornIndex > 0 ? _damagedRanges[tornIndex - 1].RecordsBefore : 0;
+        if (tornIndex >= 0)
         {
-            while (kept > lastDamage && !_records[kept - 1].Header.EndsBatch)
-                kept--;
-            _bad.RemoveRange(torn, _bad.Count - torn);
+            while (keptCount > lastDamage && !_records[keptCount - 1].Header.EndsBatch)
+                keptCount--;
+            _damagedRanges.RemoveRange(tornIndex, _damagedRanges.Count - tornIndex);
         }
 
-        bool lostSome = kept < _records.Count;
-        _records.RemoveRange(kept, _records.Count - kept);
-        long end = kept > 0 ? _records[^1].Offset + _records[^1].Header.Size : SegmentHeader.AreaBytes;
-        uint chain = kept > 0 ? _records[^1].Header.Checksum : _seed;
-        if (_bad.Count > 0 && _bad[^1].RecordsBefore == kept)
+        bool hasDroppedRecords = keptCount < _records.Count;
+        _records.RemoveRange(keptCount, _records.Count - keptCount);
+        long end = keptCount > 0 ? _records[^1].Offset + _records[^1].Header.Size : SegmentHeader.AreaBytes;
+        uint chain = keptCount > 0 ? _records[^1].Header.Checksum : _seed;
+        if (_damagedRanges.Count > 0 && _damagedRanges[^1].RecordsBefore == keptCount)
         {
-            end = _bad[^1].EndOffset;
-            chain = _bad[^1].Known?.Checksum ?? chain;
+            end = _damagedRanges[^1].EndOffset;
+            chain = _damagedRanges[^1].IntactHeader?.Checksum ?? chain;
         }
 
-        bool isSealed = kept > 0 && _records[^1].Header.Type == RecordType.Seal;
+        bool isSealed = keptCount > 0 && _records[^1].Header.Type == RecordType.Seal;
         return new SegmentScan
         {
             Records = _records,
-            Damage = _bad,
+            Damage = _damagedRanges,
             End = end,
-            Chain = chain,
+            LastChecksum = chain,
             LeftoverEnd = Math.Max(end, _validEnd),
-            EndsUnread = !isSealed && (IsRefused(end) || IsRefused(breaksAt)),
-            IsTorn = !isSealed && (lostSome || _validEnd > end || !IsZero(end)),
+            HasUnreadableEnd = !isSealed && (IsUnreadable(end) || IsUnreadable(breaksAt)),
+            IsTorn = !isSealed && (hasDroppedRecords || _validEnd > end || !IsZero(end)),
         };
     }
 
     // Whether a read error affects the record at an offset, or its header if no valid record is there.
-    private bool IsRefused(long offset)
+    private bool IsUnreadable(long offset)
     {
         if (offset >= _window.Length)
             return false;
-        int size = TryHeader(offset, out RecordHeader header) ? header.Size : RecordHeader.Bytes;
-        return _window.IsRefused(offset, Math.Min(size, _window.Length - offset));
+        int size = TryReadHeader(offset, out RecordHeader header) ? header.Size : RecordHeader.Bytes;
+        return _window.IsUnreadable(offset, Math.Min(size, _window.Length - offset));
     }
 
     private bool IsZero(long offset)
@@ -113,7 +113,7 @@ internal sealed class SegmentScanner
         return count <= 0 || _window.Get(offset, count).IndexOfAnyExcept((byte)0) < 0;
     }
 
-    private bool TryHeader(long offset, out RecordHeader header)
+    private bool TryReadHeader(long offset, out RecordHeader header)
     {
         header = default;
         return offset + RecordHeader.Bytes <= _window.Length
@@ -121,14 +121,14 @@ internal sealed class SegmentScanner
             && offset + header.Size <= _window.Length;
     }
 
-    private bool TryPayload(long offset, RecordHeader header, out byte[]? kept)
+    private bool TryReadPayload(long offset, RecordHeader header, out byte[]? payload)
     {
         ReadOnlySpan<byte> stored = _window.Get(offset, header.Size)[RecordHeader.Bytes..];
-        kept = null;
+        payload = null;
         if (Crc32C.Compute(stored) != header.PayloadChecksum)
             return false;
         if (header.Type is RecordType.State or RecordType.GroupStart)
-            kept = stored[..header.Length].ToArray();
+            payload = stored[..header.Length].ToArray();
         return true;
     }
 
@@ -137,11 +137,11 @@ internal sealed class SegmentScanner
         while (offset < _window.WrittenEnd && offset + RecordHeader.Bytes <= _window.Length)
         {
             ReadOnlySpan<byte> piece = _window.GetFrom(offset, RecordHeader.Bytes);
-            int found = RecordHeader.FindPossible(piece);
+            int found = RecordHeader.FindCandidate(piece);
             offset += found;
             if (found + RecordHeader.Bytes > piece.Length)
                 continue;
-            if (TryHeader(offset, out _))
+            if (TryReadHeader(offset, out _))
                 return offset;
             offset += RecordHeader.AlignmentBytes;
         }

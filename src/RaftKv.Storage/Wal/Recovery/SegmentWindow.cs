@@ -38,7 +38,7 @@ internal sealed class SegmentWindow(IStorageFile file, long length)
     }
 
     /// <summary>Whether any part of a previously requested range was unreadable.</summary>
-    public bool IsRefused(long offset, long count) => _reader.IsRefused(offset, count);
+    public bool IsUnreadable(long offset, long count) => _reader.IsUnreadable(offset, count);
 
     /// <summary>Returns the first offset from <paramref name="offset"/> on, rounded down to a multiple of 8, that has a nonzero byte.</summary>
     public long SkipZeros(long offset)

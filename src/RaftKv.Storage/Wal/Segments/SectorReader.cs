@@ -14,23 +14,23 @@ internal sealed class SectorReader(IStorageFile file)
     private const int BlockBytes = 4096;
 
     // The most unreadable blocks to tolerate. A device with more is about to fail, and each failed read takes seconds.
-    private const int RefusalsMax = 64;
+    private const int UnreadableBlocksMax = 64;
 
-    private readonly SortedSet<long> _refused = [];
+    private readonly SortedSet<long> _unreadableBlocks = [];
 
     /// <summary>Reads bytes that lie within the file.</summary>
     /// <exception cref="StorageIoException">Too many blocks are unreadable.</exception>
     public void Read(long offset, Span<byte> destination)
     {
-        if (_refused.Count == 0 && TryRead(offset, destination))
+        if (_unreadableBlocks.Count == 0 && TryRead(offset, destination))
             return;
         while (!destination.IsEmpty)
         {
             long block = offset / BlockBytes;
             int size = (int)Math.Min((block + 1) * BlockBytes - offset, destination.Length);
-            if (_refused.Contains(block) || !TryRead(offset, destination[..size]))
+            if (_unreadableBlocks.Contains(block) || !TryRead(offset, destination[..size]))
             {
-                if (_refused.Add(block) && _refused.Count > RefusalsMax)
+                if (_unreadableBlocks.Add(block) && _unreadableBlocks.Count > UnreadableBlocksMax)
                     file.ReadExactly(offset, destination[..size]);
                 destination[..size].Fill(Filler);
             }
@@ -40,8 +40,9 @@ internal sealed class SectorReader(IStorageFile file)
     }
 
     /// <summary>Whether any part of a range was unreadable.</summary>
-    public bool IsRefused(long offset, long count) =>
-        _refused.Count > 0 && _refused.GetViewBetween(offset / BlockBytes, (offset + Math.Max(count, 1) - 1) / BlockBytes).Count > 0;
+    public bool IsUnreadable(long offset, long count) =>
+        _unreadableBlocks.Count > 0
+            && _unreadableBlocks.GetViewBetween(offset / BlockBytes, (offset + Math.Max(count, 1) - 1) / BlockBytes).Count > 0;
 
     private bool TryRead(long offset, Span<byte> destination)
     {

@@ -13,7 +13,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
 
     private readonly Lock _gate = new();
     private readonly List<string> _spares = [];
-    private readonly HashSet<string> _distrusted = [];
+    private readonly HashSet<string> _damagedFiles = [];
     private volatile bool _isLowOnSpace;
 
     /// <inheritdoc cref="WriteAheadLog.IsLowOnSpace"/>
@@ -37,20 +37,20 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         directory.DeleteAll(name => SegmentHeader.TryParseFileName(name, out long sequence) && (sequence < first || sequence > last));
 
     /// <summary>Marks a damaged file to be deleted instead of reused, because the device may have caused the damage.</summary>
-    public void Distrust(string name)
+    public void MarkDamaged(string name)
     {
         lock (_gate)
-            _distrusted.Add(name);
+            _damagedFiles.Add(name);
     }
 
     /// <summary>Keeps an unneeded file for reuse as a segment. It deletes a damaged, erased or surplus file.</summary>
     public void AddSpare(string name)
     {
-        bool isTrusted;
+        bool isReusable;
         lock (_gate)
         {
-            isTrusted = !_distrusted.Remove(name) && string.CompareOrdinal(name, SegmentHeader.FileName(FirstReusable)) >= 0;
-            if (isTrusted && _spares.Count < options.SpareSegmentsMax)
+            isReusable = !_damagedFiles.Remove(name) && string.CompareOrdinal(name, SegmentHeader.FileName(FirstReusable)) >= 0;
+            if (isReusable && _spares.Count < options.SpareSegmentsMax)
             {
                 _spares.Add(name);
                 return;
@@ -66,7 +66,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
             // The file stays, as it would after a crash at this point. A damaged file is left for the next open to handle.
             lock (_gate)
             {
-                if (isTrusted)
+                if (isReusable)
                     _spares.Insert(0, name);
             }
         }
@@ -115,9 +115,9 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         string copyName = name + CopySuffix;
         if (directory.Exists(copyName) || !directory.Exists(name))
             return directory.Exists(copyName) ? copyName : null;
-        string unfinished = copyName + ".new";
+        string temporaryName = copyName + ".new";
         using (IStorageFile from = directory.Open(name))
-        using (IStorageFile to = TemporaryFile.Create(directory, unfinished))
+        using (IStorageFile to = TemporaryFile.Create(directory, temporaryName))
         {
             SectorReader reader = new(from);
             byte[] piece = new byte[CopyBytes];
@@ -129,14 +129,14 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
             }
             to.Flush();
         }
-        TemporaryFile.Commit(directory, unfinished, copyName, replaces: false);
+        TemporaryFile.Commit(directory, temporaryName, copyName, replaces: false);
         return copyName;
     }
 
     /// <inheritdoc cref="WriteAheadLog.DeleteDamaged"/>
     public IReadOnlyList<string> DeleteDamaged() => directory.DeleteAll(static name => name.Contains(CopySuffix, StringComparison.Ordinal));
 
-    public static long DrawIdentity()
+    public static long GenerateIdentity()
     {
         Span<byte> bytes = stackalloc byte[sizeof(long)];
         RandomNumberGenerator.Fill(bytes);
@@ -162,10 +162,10 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         string? spare;
         lock (_gate)
         {
-            bool isThere = directory.Exists(name);
-            if (isThere)
+            bool exists = directory.Exists(name);
+            if (exists)
                 _spares.Remove(name);
-            spare = isThere ? name : _spares.LastOrDefault();
+            spare = exists ? name : _spares.LastOrDefault();
         }
 
         if (spare == name)

@@ -88,8 +88,8 @@ internal sealed class FlushMark : IDisposable
             return 0;
         Span<byte> record = stackalloc byte[RecordBytes];
         file.ReadExactly(block * BlockBytes, record);
-        bool isOwn = BinaryPrimitives.ReadUInt32LittleEndian(record) == Crc32C.Compute(record[4..])
+        bool isValid = BinaryPrimitives.ReadUInt32LittleEndian(record) == Crc32C.Compute(record[4..])
             && BinaryPrimitives.ReadInt64LittleEndian(record[4..]) == _identity;
-        return isOwn ? BinaryPrimitives.ReadInt64LittleEndian(record[12..]) : 0;
+        return isValid ? BinaryPrimitives.ReadInt64LittleEndian(record[12..]) : 0;
     }
 }

@@ -15,7 +15,7 @@ internal sealed class StoredGroup(long first, ReadOnlyMemory<byte> state)
     public ReadOnlyMemory<byte> State { get; set; } = state;
 
     /// <summary>Whether the store may have leftover entries, because the hard state with the group's bounds was lost.</summary>
-    public bool HasStrays { get; init; }
+    public bool MayHaveOrphanEntries { get; init; }
 
     public IReadOnlyList<(long FirstIndex, long Tag)> Runs => _runs;
 

@@ -13,11 +13,11 @@ internal sealed class StoredLog : ILogBackend
     private const long CopyBytes = 1 << 20;
 
     private readonly Lock _gate = new();
-    private readonly GuardedStore _store;
+    private readonly GuardedLogStore _store;
     private readonly ConcurrentDictionary<long, StoredGroup> _groups;
     private bool _disposed;
 
-    private StoredLog(GuardedStore store, long identity, Dictionary<long, StoredGroup> groups, WalRecoveryReport recovery) =>
+    private StoredLog(GuardedLogStore store, long identity, Dictionary<long, StoredGroup> groups, WalRecoveryReport recovery) =>
         (_store, Identity, _groups, Recovery) = (store, identity, new(groups), recovery);
 
     public WalRecoveryReport Recovery { get; }
@@ -35,27 +35,27 @@ internal sealed class StoredLog : ILogBackend
 
     private FlushMark? Mark { get; init; }
 
-    public static StoredLog? OpenExisting(ILogStore given, IStorageDirectory? markDirectory)
+    public static StoredLog? OpenExisting(ILogStore logStore, IStorageDirectory? markDirectory)
     {
-        GuardedStore store = new(given);
-        StoreScan scan = new(store);
+        GuardedLogStore store = new(logStore);
+        LogStoreScanner scan = new(store);
         if (scan.ReadList() is not var (identity, groups))
             return null;
         FlushMark? mark = markDirectory is null ? null : new FlushMark(markDirectory, identity);
         if (mark is not null)
-            scan.Compare(mark, groups);
+            scan.CheckFlushCount(mark, groups);
         return new StoredLog(store, identity, groups.ToDictionary(group => group, scan.ReadGroup), scan.Report) { Mark = mark };
     }
 
     /// <summary>Creates a log that is empty, or that is a copy of another log.</summary>
-    public static void Create(ILogStore given, long identity, ILogBackend? source)
+    public static void Create(ILogStore logStore, long identity, ILogBackend? source)
     {
-        GuardedStore store = new(given);
-        store.Change(() =>
+        GuardedLogStore store = new(logStore);
+        store.ApplyAndFlush(() =>
         {
             foreach (long group in source?.Groups ?? [])
                 Copy(source!, group, store);
-            store.WriteHardState(StoreRecords.ListGroup, StoreRecords.WriteList(identity, source?.Groups ?? []));
+            store.WriteHardState(LogStoreRecords.ListGroup, LogStoreRecords.WriteList(identity, source?.Groups ?? []));
         });
     }
 
@@ -73,7 +73,7 @@ internal sealed class StoredLog : ILogBackend
 
     public long LastIndex(long group) => Find(group).Last;
 
-    public long Tag(long group, long index) => Require(group, index, index).TagAt(index);
+    public long Tag(long group, long index) => RequireRange(group, index, index).TagAt(index);
 
     public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long group) => [.. Find(group).Runs];
 
@@ -81,17 +81,17 @@ internal sealed class StoredLog : ILogBackend
 
     public int Read(long group, long first, long last, long maxBytes, List<WalEntry> into)
     {
-        (int before, long bytes) = (into.Count, 0);
+        (int initialCount, long bytes) = (into.Count, 0);
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
-            Require(group, first, last);
-            return _store.Read(group, first, last, Take) is { } lost
-                ? throw new StorageCorruptException(_store.Name, lost, StoreScan.Lacks(group, lost, lost))
-                : into.Count - before;
+            RequireRange(group, first, last);
+            return _store.Read(group, first, last, AddEntry) is { } lostIndex
+                ? throw new StorageCorruptException(_store.Name, lostIndex, LogStoreScanner.DescribeLoss(group, lostIndex, lostIndex))
+                : into.Count - initialCount;
         }
 
-        bool Take(WalEntry entry)
+        bool AddEntry(WalEntry entry)
         {
             bytes += entry.Payload.Length;
             if (bytes <= maxBytes || entry.Index == first)
@@ -107,13 +107,13 @@ internal sealed class StoredLog : ILogBackend
             ObjectDisposedException.ThrowIf(_disposed, this);
             if (throughIndex < Find(group).First)
                 return;
-            StoredGroup released = Changeable(group);
+            StoredGroup released = CopyForUpdate(group);
             released.Release(throughIndex);
             Commit(new() { [group] = released }, () => _store.Release(group, throughIndex));
         }
     }
 
-    public void LookForRoom() => ObjectDisposedException.ThrowIf(_disposed, this);
+    public void RetryReserveSpace() => ObjectDisposedException.ThrowIf(_disposed, this);
 
     public IReadOnlyList<string> CopyDamaged() => [];
 
@@ -141,7 +141,7 @@ internal sealed class StoredLog : ILogBackend
         }
     }
 
-    private static void Copy(ILogBackend source, long number, GuardedStore store)
+    private static void Copy(ILogBackend source, long number, GuardedLogStore store)
     {
         StoredGroup group = new(source.FirstIndex(number), source.State(number));
         List<WalEntry> entries = [];
@@ -154,10 +154,10 @@ internal sealed class StoredLog : ILogBackend
                 group.Add(entry.Index, entry.Tag);
             }
         }
-        store.WriteHardState(number, StoreRecords.WriteState(number, group));
+        store.WriteHardState(number, LogStoreRecords.WriteState(number, group));
     }
 
-    private static RecordHeader Next(ref ReadOnlySpan<byte> rest, out ReadOnlySpan<byte> payload)
+    private static RecordHeader ReadNextRecord(ref ReadOnlySpan<byte> rest, out ReadOnlySpan<byte> payload)
     {
         RecordHeader header = RecordHeader.Read(rest);
         payload = rest.Slice(RecordHeader.Bytes, header.Length);
@@ -167,12 +167,12 @@ internal sealed class StoredLog : ILogBackend
 
     private StoredGroup Find(long group) => _groups.GetValueOrDefault(group, StoredGroup.Empty);
 
-    private StoredGroup Changeable(long group) =>
-        group is not (StoreRecords.ListGroup or StoreRecords.CountGroup)
+    private StoredGroup CopyForUpdate(long group) =>
+        group is not (LogStoreRecords.ListGroup or LogStoreRecords.CountGroup)
             ? Find(group).Copy()
             : throw new ArgumentException($"Group {group} is reserved for the log itself.", nameof(group));
 
-    private StoredGroup Require(long group, long first, long last)
+    private StoredGroup RequireRange(long group, long first, long last)
     {
         StoredGroup found = Find(group);
         if (first >= found.First && last <= found.Last && first <= last)
@@ -187,12 +187,14 @@ internal sealed class StoredLog : ILogBackend
         Dictionary<long, StoredGroup> changed = [];
         for (ReadOnlySpan<byte> rest = batch.EncodedWithTerminator[..batch.EncodedBytes]; !rest.IsEmpty;)
         {
-            RecordHeader header = Next(ref rest, out ReadOnlySpan<byte> payload);
+            RecordHeader header = ReadNextRecord(ref rest, out ReadOnlySpan<byte> payload);
             if (header.Type == RecordType.Repair || (header.Flags & RecordFlags.Compressed) != 0)
+            {
                 throw new ArgumentException(
                     "A custom log store does not support repairs, or batches that another log has compressed.", nameof(batch));
+            }
             if (!changed.TryGetValue(header.Group, out StoredGroup? group))
-                changed[header.Group] = group = Changeable(header.Group);
+                changed[header.Group] = group = CopyForUpdate(header.Group);
             if (header.Type == RecordType.State)
                 group.State = payload.ToArray();
             else
@@ -203,30 +205,30 @@ internal sealed class StoredLog : ILogBackend
 
     private void WriteEntries(WalBatch batch)
     {
-        Dictionary<long, long> ends = [];
+        Dictionary<long, long> lastIndexes = [];
         for (ReadOnlySpan<byte> rest = batch.EncodedWithTerminator[..batch.EncodedBytes]; !rest.IsEmpty;)
         {
-            RecordHeader header = Next(ref rest, out ReadOnlySpan<byte> payload);
+            RecordHeader header = ReadNextRecord(ref rest, out ReadOnlySpan<byte> payload);
             if (header.Type != RecordType.Entry)
                 continue;
-            if (header.Index <= (ends.TryGetValue(header.Group, out long end) ? end : LastIndex(header.Group)))
+            if (header.Index <= (lastIndexes.TryGetValue(header.Group, out long end) ? end : LastIndex(header.Group)))
                 _store.Truncate(header.Group, header.Index);
             _store.Append(header.Group, header.Index, header.Tag, header.Kind, payload);
-            ends[header.Group] = header.Index;
+            lastIndexes[header.Group] = header.Index;
         }
     }
 
     private void Commit(Dictionary<long, StoredGroup> changed, Action changeEntries)
     {
-        _store.Change(() =>
+        _store.ApplyAndFlush(() =>
         {
-            foreach (long number in changed.Keys.Where(number => Find(number).HasStrays))
+            foreach (long number in changed.Keys.Where(number => Find(number).MayHaveOrphanEntries))
                 _store.Truncate(number, 1);
             changeEntries();
             foreach ((long number, StoredGroup group) in changed)
-                _store.WriteHardState(number, StoreRecords.WriteState(number, group));
+                _store.WriteHardState(number, LogStoreRecords.WriteState(number, group));
             if (!changed.Keys.All(_groups.ContainsKey))
-                _store.WriteHardState(StoreRecords.ListGroup, StoreRecords.WriteList(Identity, [.. _groups.Keys.Union(changed.Keys).Order()]));
+                _store.WriteHardState(LogStoreRecords.ListGroup, LogStoreRecords.WriteList(Identity, [.. _groups.Keys.Union(changed.Keys).Order()]));
         });
         foreach ((long number, StoredGroup group) in changed)
             _groups[number] = group;

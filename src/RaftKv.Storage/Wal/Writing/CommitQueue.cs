@@ -5,67 +5,67 @@ namespace RaftKv.Storage.Wal;
 /// for all of them.
 /// </summary>
 /// <remarks>The queue is bounded by the number of appending threads, because each of them blocks.</remarks>
-internal sealed class CommitQueue(Func<long> writeBytesMax, Action<List<AppendRequest>> commit)
+internal sealed class CommitQueue(Func<long> writeBytesMax, Action<List<WalAppendRequest>> commit)
 {
     private readonly object _gate = new();
-    private readonly Queue<AppendRequest> _waiting = new();
-    private readonly List<AppendRequest> _taken = [];
+    private readonly Queue<WalAppendRequest> _waiting = new();
+    private readonly List<WalAppendRequest> _currentBatch = [];
     private bool _busy;
 
     /// <summary>Returns when the request has an outcome, whichever thread wrote it.</summary>
-    public void Submit(AppendRequest request)
+    public void Submit(WalAppendRequest request)
     {
-        bool leads;
+        bool isLeader;
         lock (_gate)
         {
-            leads = !_busy;
+            isLeader = !_busy;
             _busy = true;
             _waiting.Enqueue(request);
         }
 
-        if (leads || request.WaitForTurn())
-            Lead(request);
+        if (isLeader || request.WaitUntilDoneOrLeader())
+            CommitAsLeader(request);
     }
 
-    private void Lead(AppendRequest own)
+    private void CommitAsLeader(WalAppendRequest leaderRequest)
     {
-        AppendRequest? successor = null;
+        WalAppendRequest? successor = null;
         try
         {
-            Take();
-            Invariant.Check(_taken[0] == own);
-            commit(_taken);
+            DequeueBatch();
+            Invariant.Check(_currentBatch[0] == leaderRequest);
+            commit(_currentBatch);
         }
         finally
         {
-            AppendRequest[] done = [.. _taken];
+            WalAppendRequest[] done = [.. _currentBatch];
             lock (_gate)
             {
-                _taken.Clear();
+                _currentBatch.Clear();
                 _busy = _waiting.TryPeek(out successor);
             }
 
-            successor?.Lead();
-            foreach (AppendRequest request in done)
+            successor?.PromoteToLeader();
+            foreach (WalAppendRequest request in done)
             {
-                if (request != own)
+                if (request != leaderRequest)
                     request.Complete();
             }
         }
     }
 
-    private void Take()
+    private void DequeueBatch()
     {
-        long room = writeBytesMax();
+        long remainingBytes = writeBytesMax();
         lock (_gate)
         {
             do
             {
-                AppendRequest request = _waiting.Dequeue();
-                _taken.Add(request);
-                room -= request.Batch.EncodedBytes;
+                WalAppendRequest request = _waiting.Dequeue();
+                _currentBatch.Add(request);
+                remainingBytes -= request.Batch.EncodedBytes;
             }
-            while (_waiting.TryPeek(out AppendRequest? next) && next.Batch.EncodedBytes <= room);
+            while (_waiting.TryPeek(out WalAppendRequest? next) && next.Batch.EncodedBytes <= remainingBytes);
         }
     }
 }

@@ -8,15 +8,15 @@ internal sealed class EntryCopier(LogTail tail, PendingGroups pending, int total
 {
     private const int PieceBytes = 64 << 10;
 
-    private byte[] _piece = new byte[PieceBytes];
-    private uint _chain = tail.Chain;
+    private byte[] _buffer = new byte[PieceBytes];
+    private uint _lastChecksum = tail.LastChecksum;
     private int _written;
 
     /// <summary>Writes a group's entries without flushing them, and returns their new locations.</summary>
     /// <exception cref="StorageCorruptException">An entry is damaged.</exception>
-    public GroupLog Copy(GroupLog source)
+    public WalGroupIndex Copy(WalGroupIndex source)
     {
-        GroupLog copy = new(source.Group);
+        WalGroupIndex copy = new(source.Group);
         for (long first = source.First; first <= source.Last; first = copy.Last + 1)
         {
             Span<byte> records = ReadAdjacent(source, first);
@@ -29,7 +29,7 @@ internal sealed class EntryCopier(LogTail tail, PendingGroups pending, int total
                 copy.Add(tail.Segment, index, header.Tag, tail.Position + _written + offset, header.Length);
                 offset += record.Length;
             }
-            _chain = tail.Stamp(records, [totalBytes - _written], pending, _written, _chain);
+            _lastChecksum = tail.Stamp(records, [totalBytes - _written], pending, _written, _lastChecksum);
             tail.Write(_written, records);
             _written += records.Length;
         }
@@ -41,11 +41,11 @@ internal sealed class EntryCopier(LogTail tail, PendingGroups pending, int total
     {
         Invariant.Check(_written == totalBytes);
         tail.Write(_written, new byte[RecordHeader.Bytes]);
-        tail.Commit(_written, _chain);
+        tail.Commit(_written, _lastChecksum);
     }
 
     // Reads one record, and those of the next entries that directly follow it.
-    private Span<byte> ReadAdjacent(GroupLog source, long first)
+    private Span<byte> ReadAdjacent(WalGroupIndex source, long first)
     {
         EntryLocation start = source.Locate(first);
         if (start.Length == EntryLocation.Hole)
@@ -54,14 +54,14 @@ internal sealed class EntryCopier(LogTail tail, PendingGroups pending, int total
         for (long index = first + 1; index <= source.Last; index++)
         {
             EntryLocation next = source.Locate(index);
-            bool follows = next.Length != EntryLocation.Hole && next.Segment == start.Segment && next.Offset == start.Offset + bytes;
-            if (!follows || RecordHeader.SizeOf(next.Length) > PieceBytes - bytes)
+            bool isAdjacent = next.Length != EntryLocation.Hole && next.Segment == start.Segment && next.Offset == start.Offset + bytes;
+            if (!isAdjacent || RecordHeader.SizeOf(next.Length) > PieceBytes - bytes)
                 break;
             bytes += RecordHeader.SizeOf(next.Length);
         }
-        if (_piece.Length < bytes)
-            _piece = GC.AllocateUninitializedArray<byte>(bytes);
-        start.Segment.File.ReadExactly(start.Offset, _piece.AsSpan(0, bytes));
-        return _piece.AsSpan(0, bytes);
+        if (_buffer.Length < bytes)
+            _buffer = GC.AllocateUninitializedArray<byte>(bytes);
+        start.Segment.File.ReadExactly(start.Offset, _buffer.AsSpan(0, bytes));
+        return _buffer.AsSpan(0, bytes);
     }
 }

@@ -6,8 +6,8 @@ internal sealed class LogHousekeeping
     public WalBatch Batch { get; } = new();
 
     /// <summary>Groups whose release is in the batch.</summary>
-    public List<GroupLog> Released { get; } = [];
+    public List<WalGroupIndex> Released { get; } = [];
 
     /// <summary>The oldest segment needed once the batch is durable; 0 when that did not change.</summary>
-    public long Oldest { get; set; }
+    public long OldestSegment { get; set; }
 }

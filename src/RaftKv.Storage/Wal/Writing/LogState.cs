@@ -4,25 +4,25 @@ namespace RaftKv.Storage.Wal;
 internal sealed class LogState(RecoveredLog recovered)
 {
     // A shared empty instance, which saves most writes a 1 KB allocation.
-    private readonly LogHousekeeping _noNews = new();
+    private readonly LogHousekeeping _emptyHousekeeping = new();
 
     private bool _hasUnwrittenRelease;
 
     // The oldest segment to keep for the groups' states, until a new segment has repeated them.
-    private long _keptFrom = recovered.HasDamagedStart ? recovered.Oldest : long.MaxValue;
+    private long _oldestStateSegment = recovered.HasDamagedStart ? recovered.OldestSegment : long.MaxValue;
 
     public object Gate { get; } = new();
 
-    public SortedDictionary<long, GroupLog> Groups { get; } = recovered.Groups;
+    public SortedDictionary<long, WalGroupIndex> Groups { get; } = recovered.Groups;
 
     /// <summary>The segments in order; the last one is written to.</summary>
     public List<Segment> Segments { get; } = recovered.Segments;
 
     /// <summary>The oldest segment needed, as recorded in the log. Older segments stay while readers have them pinned.</summary>
-    public long OldestWritten { get; private set; } = recovered.Oldest;
+    public long OldestWritten { get; private set; } = recovered.OldestSegment;
 
     /// <summary>The oldest segment that recovery or a reader needs.</summary>
-    public long FirstKept => Math.Min(OldestWritten, Segments[0].Header.Sequence);
+    public long FirstRetainedSegment => Math.Min(OldestWritten, Segments[0].Header.Sequence);
 
     /// <summary>Counts the new segments and the releases. Only these can make a relocation worthwhile.</summary>
     public long Generation { get; private set; }
@@ -44,24 +44,24 @@ internal sealed class LogState(RecoveredLog recovered)
     }
 
     /// <summary>Makes the durable copies of a group's entries visible. The next write frees the segments of the originals.</summary>
-    public void Publish(GroupLog copy)
+    public void Publish(WalGroupIndex copy)
     {
         Groups[copy.Group].MoveTo(copy);
         _hasUnwrittenRelease = true;
     }
 
-    public GroupLog Group(long number)
+    public WalGroupIndex GetOrAddGroup(long number)
     {
-        if (!Groups.TryGetValue(number, out GroupLog? group))
-            Groups.Add(number, group = new GroupLog(number));
+        if (!Groups.TryGetValue(number, out WalGroupIndex? group))
+            Groups.Add(number, group = new WalGroupIndex(number));
         return group;
     }
 
     public void Release(long number, long throughIndex)
     {
-        if (throughIndex < (Groups.TryGetValue(number, out GroupLog? known) ? known.First : 1))
+        if (throughIndex < (Groups.TryGetValue(number, out WalGroupIndex? existing) ? existing.First : 1))
             return;
-        GroupLog group = known ?? Group(number);
+        WalGroupIndex group = existing ?? GetOrAddGroup(number);
         group.ReleaseThrough(throughIndex);
         Generation++;
         group.HasUnwrittenRelease = true;
@@ -69,46 +69,46 @@ internal sealed class LogState(RecoveredLog recovered)
     }
 
     /// <summary>Switches to a new segment, whose first write repeats the groups' states.</summary>
-    public void Enter(Segment next)
+    public void SwitchToSegment(Segment next)
     {
         Segments.Add(next);
         Generation++;
-        _keptFrom = long.MaxValue;
+        _oldestStateSegment = long.MaxValue;
     }
 
     /// <summary>Takes the records for the releases since the last write.</summary>
     public LogHousekeeping TakeHousekeeping()
     {
         if (!_hasUnwrittenRelease)
-            return _noNews;
-        LogHousekeeping news = new();
+            return _emptyHousekeeping;
+        LogHousekeeping housekeeping = new();
         _hasUnwrittenRelease = false;
-        long oldest = Math.Min(_keptFrom, Segments[^1].Header.Sequence);
-        foreach (GroupLog group in Groups.Values)
+        long oldest = Math.Min(_oldestStateSegment, Segments[^1].Header.Sequence);
+        foreach (WalGroupIndex group in Groups.Values)
         {
             oldest = Math.Min(oldest, group.OldestSegment);
             if (!group.HasUnwrittenRelease)
                 continue;
             group.HasUnwrittenRelease = false;
-            news.Released.Add(group);
-            news.Batch.Add(RecordType.Release, group.Group, group.First - 1, 0, 0, []);
+            housekeeping.Released.Add(group);
+            housekeeping.Batch.Add(RecordType.Release, group.Group, group.First - 1, 0, 0, []);
         }
 
         if (oldest > OldestWritten)
         {
-            news.Oldest = oldest;
-            news.Batch.Add(RecordType.Oldest, 0, oldest, 0, 0, []);
+            housekeeping.OldestSegment = oldest;
+            housekeeping.Batch.Add(RecordType.Oldest, 0, oldest, 0, 0, []);
         }
 
-        return news;
+        return housekeeping;
     }
 
     /// <summary>Marks releases as unwritten again after a failed write, so that the next write includes them.</summary>
-    public void ReturnHousekeeping(LogHousekeeping news)
+    public void ReturnHousekeeping(LogHousekeeping housekeeping)
     {
-        foreach (GroupLog group in news.Released)
+        foreach (WalGroupIndex group in housekeeping.Released)
             group.HasUnwrittenRelease = true;
-        _hasUnwrittenRelease |= !news.Batch.IsEmpty;
+        _hasUnwrittenRelease |= !housekeeping.Batch.IsEmpty;
     }
 
     /// <summary>Makes durable records visible.</summary>
@@ -125,19 +125,20 @@ internal sealed class LogState(RecoveredLog recovered)
 
     /// <summary>Drops the segments that durable releases have freed.</summary>
     /// <returns>Names of files that are free now.</returns>
-    public List<string> Publish(LogHousekeeping news)
+    public List<string> Publish(LogHousekeeping housekeeping)
     {
-        Invariant.Check(news.Oldest == 0 || (news.Oldest > OldestWritten && news.Oldest <= Segments[^1].Header.Sequence));
-        if (news.Oldest > 0)
-            OldestWritten = news.Oldest;
+        Invariant.Check(housekeeping.OldestSegment == 0
+            || (housekeeping.OldestSegment > OldestWritten && housekeeping.OldestSegment <= Segments[^1].Header.Sequence));
+        if (housekeeping.OldestSegment > 0)
+            OldestWritten = housekeeping.OldestSegment;
         return DropSegments();
     }
 
     private void Apply(Segment segment, long offset, RecordHeader header, ReadOnlySpan<byte> payload)
     {
-        GroupLog group = Group(header.Group);
-        group.Entries = header.Entries;
-        group.States = header.States;
+        WalGroupIndex group = GetOrAddGroup(header.Group);
+        group.EntryCounter = header.Entries;
+        group.StateCounter = header.States;
         if (header.Type == RecordType.State)
             group.State = payload.ToArray();
         else if (header.Type == RecordType.Repair)

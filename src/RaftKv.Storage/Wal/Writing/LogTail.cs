@@ -19,7 +19,7 @@ internal sealed class LogTail
     {
         Segment = recovered.Segments[^1];
         Position = recovered.End;
-        Chain = recovered.Chain;
+        LastChecksum = recovered.LastChecksum;
         IsStarted = recovered.IsStarted;
         SealChecksum = recovered.SealChecksum;
         _dirtyEnd = recovered.LeftoverEnd;
@@ -30,7 +30,7 @@ internal sealed class LogTail
 
     public long Position { get; private set; }
 
-    public uint Chain { get; private set; }
+    public uint LastChecksum { get; private set; }
 
     /// <summary>Whether the segment's start records, which repeat the groups' states, have been written.</summary>
     public bool IsStarted { get; private set; }
@@ -42,7 +42,7 @@ internal sealed class LogTail
     public bool IsFlushed => _dirtyEnd <= Position;
 
     /// <summary>Bytes of records that still fit, with room kept for the seal and the zero header after it.</summary>
-    public long Room => Segment.Header.FileBytes - Position - (2 * RecordHeader.Bytes);
+    public long FreeBytes => Segment.Header.FileBytes - Position - (2 * RecordHeader.Bytes);
 
     /// <summary>Zeroes the remains of an unfinished write, so that they can never be read as the continuation of a later write.</summary>
     public void EraseLeftovers()
@@ -73,17 +73,17 @@ internal sealed class LogTail
             Span<byte> record = records[offset..];
             RecordHeader header = RecordHeader.Read(record);
             int next = offset + header.Size;
-            bool ends = next == batchEnds[batch];
-            batch += ends ? 1 : 0;
-            bool counts = header.Type is RecordType.Entry or RecordType.State or RecordType.Repair;
-            (uint entries, uint states) = counts ? pending.Count(header.Type, header.Group) : (header.Entries, header.States);
+            bool endsBatch = next == batchEnds[batch];
+            batch += endsBatch ? 1 : 0;
+            bool isCounted = header.Type is RecordType.Entry or RecordType.State or RecordType.Repair;
+            (uint entries, uint states) = isCounted ? pending.Count(header.Type, header.Group) : (header.Entries, header.States);
             header = header with
             {
-                Previous = chain,
-                Back = start + offset,
+                PreviousChecksum = chain,
+                OffsetInWrite = start + offset,
                 Entries = entries,
                 States = states,
-                Flags = ends ? header.Flags | RecordFlags.EndOfBatch : header.Flags & ~RecordFlags.EndOfBatch,
+                Flags = endsBatch ? header.Flags | RecordFlags.EndOfBatch : header.Flags & ~RecordFlags.EndOfBatch,
             };
             header.Write(record);
             chain = RecordHeader.Finish(record, Segment.Header.Seed, Position + start + offset);
@@ -123,7 +123,7 @@ internal sealed class LogTail
         Segment.File.Flush();
         Position += length;
         _dirtyEnd = Position;
-        Chain = chain;
+        LastChecksum = chain;
         IsStarted = true;
     }
 
@@ -134,12 +134,12 @@ internal sealed class LogTail
         EraseLeftovers();
         WalBatch seal = new();
         seal.Add(RecordType.Seal, 0, next.Header.Sequence, 0, 0, []);
-        uint chain = Stamp(seal.EncodedWithTerminator[..seal.EncodedBytes], [seal.EncodedBytes], pending, 0, Chain);
+        uint chain = Stamp(seal.EncodedWithTerminator[..seal.EncodedBytes], [seal.EncodedBytes], pending, 0, LastChecksum);
         Commit(seal.EncodedWithTerminator, chain);
         SealChecksum = chain;
         Segment = next;
         Position = SegmentHeader.AreaBytes;
-        Chain = next.Header.Seed;
+        LastChecksum = next.Header.Seed;
         IsStarted = false;
         _dirtyEnd = Position;
         _writtenEnd = next.File.WrittenEnd;

@@ -8,12 +8,12 @@ namespace RaftKv.Storage.Wal;
 /// </summary>
 internal sealed class LogWriter : IDisposable
 {
-    private const int ApartBytesMin = 16 << 10;
+    private const int SeparateWriteBytesMin = 16 << 10;
 
-    private readonly Lock _writing = new();
+    private readonly Lock _writeLock = new();
     private readonly LogState _state;
     private readonly SegmentFiles _files;
-    private readonly NextSegment _next;
+    private readonly SegmentPreallocator _preallocator;
     private readonly LogTail _tail;
     private readonly WalOptions _options;
     private readonly PendingGroups _pending;
@@ -29,21 +29,21 @@ internal sealed class LogWriter : IDisposable
         _files = recovered.Files;
         _tail = new LogTail(recovered);
         _options = options;
-        _next = new NextSegment(_files, recovered.Identity);
+        _preallocator = new SegmentPreallocator(_files, recovered.Identity);
         _pending = new PendingGroups(state.Groups);
         _tail.EraseLeftovers();
     }
 
     /// <summary>The segment after the current one.</summary>
-    public NextSegment Next => _next;
+    public SegmentPreallocator Preallocator => _preallocator;
 
     /// <summary>Bytes of waiting batches to take into the next write.</summary>
-    public long WriteBytesMax() => Math.Min(_options.WriteBytesMax, Math.Max(_tail.Room, 1));
+    public long WriteBytesMax() => Math.Min(_options.WriteBytesMax, Math.Max(_tail.FreeBytes, 1));
 
     /// <summary>Gives every request an outcome: durable, rejected or failed.</summary>
-    public void Commit(List<AppendRequest> requests)
+    public void Commit(List<WalAppendRequest> requests)
     {
-        using Lock.Scope writing = _writing.EnterScope();
+        using Lock.Scope writing = _writeLock.EnterScope();
         try
         {
             ThrowIfFailed();
@@ -53,13 +53,13 @@ internal sealed class LogWriter : IDisposable
         {
             if (error is StorageFailedException failed)
                 _failure ??= failed;
-            foreach (AppendRequest request in requests)
-                request.Error = request.Refusal is null ? error : null;
+            foreach (WalAppendRequest request in requests)
+                request.Error = request.ValidationError is null ? error : null;
         }
         catch
         {
             _failure ??= new StorageFailedException("The log has stopped, because an internal invariant was violated.");
-            foreach (AppendRequest request in requests)
+            foreach (WalAppendRequest request in requests)
                 request.Error = _failure;
             throw;
         }
@@ -68,7 +68,7 @@ internal sealed class LogWriter : IDisposable
     /// <inheritdoc cref="SegmentLog.Relocate"/>
     public void Relocate(IEnumerable<long> groups)
     {
-        using Lock.Scope writing = _writing.EnterScope();
+        using Lock.Scope writing = _writeLock.EnterScope();
         ThrowIfFailed();
         try
         {
@@ -84,7 +84,7 @@ internal sealed class LogWriter : IDisposable
     /// <summary>Makes the next write begin a segment in a newly created file. The request is dropped if that write fails. Thread-safe.</summary>
     public void RequestNewFile() => _wantsNewFile = true;
 
-    public void Dispose() => _next.Dispose();
+    public void Dispose() => _preallocator.Dispose();
 
     private void ThrowIfFailed()
     {
@@ -95,7 +95,7 @@ internal sealed class LogWriter : IDisposable
     // The originals need no pins, because only a write frees segments.
     private void WriteCopies(IEnumerable<long> groups)
     {
-        List<GroupLog> sources;
+        List<WalGroupIndex> sources;
         _pending.Clear();
         lock (_state.Gate)
         {
@@ -106,44 +106,44 @@ internal sealed class LogWriter : IDisposable
         _tail.EraseLeftovers();
         MakeRoom(size);
         if (!_tail.IsStarted)
-            WriteAlone(StartBlock());
+            WriteSingleBatch(BuildStartBlock());
         EntryCopier copier = new(_tail, _pending, size);
-        List<GroupLog> copies = sources.ConvertAll(copier.Copy);
+        List<WalGroupIndex> copies = sources.ConvertAll(copier.Copy);
         copier.Commit();
         Invariant.Check(_tail.IsFlushed);
         lock (_state.Gate)
             copies.ForEach(_state.Publish);
     }
 
-    private void WriteAccepted(List<AppendRequest> requests)
+    private void WriteAccepted(List<WalAppendRequest> requests)
     {
         _batches.Clear();
         _pending.Clear();
-        LogHousekeeping news;
+        LogHousekeeping housekeeping;
         lock (_state.Gate)
         {
-            news = _state.TakeHousekeeping();
-            foreach (AppendRequest request in requests)
+            housekeeping = _state.TakeHousekeeping();
+            foreach (WalAppendRequest request in requests)
                 Accept(request);
             if (_batches.Count == 0)
-                _state.ReturnHousekeeping(news);
+                _state.ReturnHousekeeping(housekeeping);
         }
 
         if (_batches.Count == 0)
             return;
         try
         {
-            Write(news);
+            Write(housekeeping);
         }
         catch
         {
             lock (_state.Gate)
-                _state.ReturnHousekeeping(news);
+                _state.ReturnHousekeeping(housekeeping);
             throw;
         }
     }
 
-    private void Accept(AppendRequest request)
+    private void Accept(WalAppendRequest request)
     {
         string? refusal = _pending.TryAdd(request.Batch);
         if (refusal is null)
@@ -152,46 +152,46 @@ internal sealed class LogWriter : IDisposable
             return;
         }
 
-        request.Refusal = new ArgumentException(refusal);
+        request.ValidationError = new ArgumentException(refusal);
         _pending.Clear();
         foreach (WalBatch accepted in _batches)
             _pending.TryAdd(accepted);
     }
 
-    private void Write(LogHousekeeping news)
+    private void Write(LogHousekeeping housekeeping)
     {
         _tail.EraseLeftovers();
-        long size = news.Batch.EncodedBytes;
+        long size = housekeeping.Batch.EncodedBytes;
         foreach (WalBatch batch in _batches)
             size += batch.EncodedBytes;
         if (_wantsNewFile)
             MoveToNewFile(size);
         MakeRoom(size);
-        if (!news.Batch.IsEmpty)
-            _batches.Insert(0, news.Batch);
+        if (!housekeeping.Batch.IsEmpty)
+            _batches.Insert(0, housekeeping.Batch);
         if (!_tail.IsStarted)
-            _batches.Insert(0, StartBlock());
+            _batches.Insert(0, BuildStartBlock());
         long position = _tail.Position;
-        if (size >= (long)ApartBytesMin * _batches.Count)
-            WriteApart(position);
+        if (size >= (long)SeparateWriteBytesMin * _batches.Count)
+            WriteSeparately(position);
         else
-            WriteTogether(position);
+            WriteCombined(position);
         // Segments are freed only after the record that releases them is durable.
         Invariant.Check(_tail.IsFlushed && _tail.Position >= position + size);
         List<string> freed;
         lock (_state.Gate)
-            freed = _state.Publish(news);
-        SetAside(freed);
+            freed = _state.Publish(housekeeping);
+        RecycleFiles(freed);
         if (_options.PreparesAhead && _tail.Position > _tail.Segment.Header.FileBytes / 2)
-            _next.Begin(_tail.Segment.Header.Sequence + 1, _options.PreparesInline);
+            _preallocator.Begin(_tail.Segment.Header.Sequence + 1, _options.PreparesInline);
     }
 
     private void MakeRoom(long size)
     {
-        if (!_tail.IsStarted && size + StartBlock().EncodedBytes > _tail.Room)
-            WriteAlone(StartBlock());
-        if (_tail.IsStarted && size > _tail.Room)
-            MoveToNextSegment(size + StartBlock().EncodedBytes);
+        if (!_tail.IsStarted && size + BuildStartBlock().EncodedBytes > _tail.FreeBytes)
+            WriteSingleBatch(BuildStartBlock());
+        if (_tail.IsStarted && size > _tail.FreeBytes)
+            MoveToNextSegment(size + BuildStartBlock().EncodedBytes);
     }
 
     // Called under the gate. Readers must never see a record that a crash could still lose.
@@ -201,20 +201,20 @@ internal sealed class LogWriter : IDisposable
         _state.Publish(_tail.Segment, position, records);
     }
 
-    private void WriteTogether(long position)
+    private void WriteCombined(long position)
     {
-        Span<byte> encoded = Gather();
+        Span<byte> encoded = ConcatenateBatches();
         Span<byte> records = encoded[..^RecordHeader.Bytes];
-        _tail.Commit(encoded, _tail.Stamp(records, _batchEnds, _pending, 0, _tail.Chain));
+        _tail.Commit(encoded, _tail.Stamp(records, _batchEnds, _pending, 0, _tail.LastChecksum));
         lock (_state.Gate)
             Publish(position, records);
     }
 
     // Writes large batches from their own buffers, because an extra system call for each costs less than a copy.
-    private void WriteApart(long position)
+    private void WriteSeparately(long position)
     {
         int start = 0;
-        uint chain = _tail.Chain;
+        uint chain = _tail.LastChecksum;
         for (int i = 0; i < _batches.Count; i++)
         {
             Span<byte> encoded = _batches[i].EncodedWithTerminator;
@@ -237,13 +237,13 @@ internal sealed class LogWriter : IDisposable
         }
     }
 
-    private void WriteAlone(WalBatch batch)
+    private void WriteSingleBatch(WalBatch batch)
     {
         Span<byte> encoded = batch.EncodedWithTerminator;
-        _tail.Commit(encoded, _tail.Stamp(encoded[..^RecordHeader.Bytes], [batch.EncodedBytes], _pending, 0, _tail.Chain));
+        _tail.Commit(encoded, _tail.Stamp(encoded[..^RecordHeader.Bytes], [batch.EncodedBytes], _pending, 0, _tail.LastChecksum));
     }
 
-    private void SetAside(List<string> freed)
+    private void RecycleFiles(List<string> freed)
     {
         try
         {
@@ -258,19 +258,19 @@ internal sealed class LogWriter : IDisposable
     private void MoveToNextSegment(long size)
     {
         long needed = SegmentHeader.AreaBytes + size + (2 * RecordHeader.Bytes);
-        Segment next = _next.Take(_tail.Segment.Header.Sequence + 1, needed);
+        Segment next = _preallocator.Take(_tail.Segment.Header.Sequence + 1, needed);
         try
         {
             _tail.MoveTo(next, _pending);
         }
         catch
         {
-            _next.Return(next);
+            _preallocator.Return(next);
             throw;
         }
 
         lock (_state.Gate)
-            _state.Enter(next);
+            _state.SwitchToSegment(next);
     }
 
     // A spare file keeps the records of its earlier use behind the new ones, and the prepared segment may be such a file.
@@ -278,25 +278,25 @@ internal sealed class LogWriter : IDisposable
     {
         _wantsNewFile = false;
         if (!_tail.IsStarted)
-            WriteAlone(StartBlock());
+            WriteSingleBatch(BuildStartBlock());
         long current = _tail.Segment.Header.Sequence;
         long first;
         lock (_state.Gate)
-            first = _state.FirstKept;
-        _next.Discard();
+            first = _state.FirstRetainedSegment;
+        _preallocator.Discard();
         _files.StopReusing(current);
         _files.DeleteOutside(first, current);
-        MoveToNextSegment(size + StartBlock().EncodedBytes);
+        MoveToNextSegment(size + BuildStartBlock().EncodedBytes);
     }
 
-    private WalBatch StartBlock()
+    private WalBatch BuildStartBlock()
     {
         WalBatch block = new();
         lock (_state.Gate)
         {
             block.Add(RecordType.SegmentStart, 0, _state.OldestWritten, _tail.SealChecksum, 0, []);
             // Skip groups that exist only through an unwritten release. They can appear after the space for this block was computed.
-            foreach (GroupLog group in _state.Groups.Values.Where(group => !group.ExistsOnlyByRelease))
+            foreach (WalGroupIndex group in _state.Groups.Values.Where(group => !group.ExistsOnlyByRelease))
                 block.AddGroup(group);
         }
 
@@ -304,7 +304,7 @@ internal sealed class LogWriter : IDisposable
     }
 
     /// <summary>Concatenates all batches, followed by a zero header. A single batch is not copied.</summary>
-    private Span<byte> Gather()
+    private Span<byte> ConcatenateBatches()
     {
         _batchEnds.Clear();
         if (_batches.Count == 1)

@@ -1,9 +1,9 @@
 namespace RaftKv.Storage.Wal;
 
 /// <summary>The groups' state as it will be once the current write is durable.</summary>
-internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
+internal sealed class PendingGroups(SortedDictionary<long, WalGroupIndex> groups)
 {
-    private readonly Dictionary<long, Pending> _pending = [];
+    private readonly Dictionary<long, PendingGroup> _pending = [];
 
     public void Clear() => _pending.Clear();
 
@@ -18,10 +18,10 @@ internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
         {
             RecordHeader header = RecordHeader.Read(rest);
             rest = rest[header.Size..];
-            Pending group = Get(header.Group);
+            PendingGroup group = Get(header.Group);
             string? refusal = header.Type switch
             {
-                RecordType.Entry => group.Refuse(header.Group, header.Index),
+                RecordType.Entry => group.ValidateIndex(header.Group, header.Index),
                 RecordType.Repair when header.Index < group.First || header.Index > group.Last =>
                     $"Entry {header.Index} of group {header.Group} cannot be repaired: the log has only entries {group.First} to {group.Last}.",
                 _ => null,
@@ -29,7 +29,7 @@ internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
             if (refusal is not null)
                 return refusal;
             if (header.Type == RecordType.Entry)
-                group.Take(header.Index);
+                group.AddEntry(header.Index);
         }
 
         return null;
@@ -38,7 +38,7 @@ internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
     /// <summary>Counts a record of a group that was already added, and returns the group's counters.</summary>
     public (uint Entries, uint States) Count(RecordType type, long number)
     {
-        Pending group = _pending[number];
+        PendingGroup group = _pending[number];
         if (type == RecordType.Entry)
             group.Entries++;
         if (type == RecordType.State)
@@ -46,18 +46,18 @@ internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
         return (group.Entries, group.States);
     }
 
-    private Pending Get(long number)
+    private PendingGroup Get(long number)
     {
-        if (_pending.TryGetValue(number, out Pending? pending))
+        if (_pending.TryGetValue(number, out PendingGroup? pending))
             return pending;
-        pending = new Pending();
-        if (groups.TryGetValue(number, out GroupLog? group))
-            (pending.First, pending.Last, pending.Entries, pending.States) = (group.First, group.Last, group.Entries, group.States);
+        pending = new PendingGroup();
+        if (groups.TryGetValue(number, out WalGroupIndex? group))
+            (pending.First, pending.Last, pending.Entries, pending.States) = (group.First, group.Last, group.EntryCounter, group.StateCounter);
         _pending.Add(number, pending);
         return pending;
     }
 
-    private sealed class Pending
+    private sealed class PendingGroup
     {
         public long First { get; set; } = 1;
 
@@ -67,14 +67,14 @@ internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
 
         public uint States { get; set; }
 
-        public string? Refuse(long number, long index)
+        public string? ValidateIndex(long number, long index)
         {
             if (index < First)
                 return $"Entry {index} of group {number} was already released: the group's log begins at {First}.";
             return index > Last + 1 && Last >= First ? $"Entry {index} of group {number} leaves a gap: its log ends at {Last}." : null;
         }
 
-        public void Take(long index)
+        public void AddEntry(long index)
         {
             if (Last < First)
                 First = index;

@@ -14,32 +14,32 @@ internal sealed class HistoryMinimizer<TState, TCall, TAnswer>(SequentialModel<T
     private long _steps;
 
     /// <summary>Returns the shortest non-linearizable prefix, without irrelevant reads.</summary>
-    /// <param name="found">The search that found the violation.</param>
-    public List<TimedCall<TCall, TAnswer>> Find(LinearizationSearch<TState, TCall, TAnswer> found)
+    /// <param name="failedSearch">The search that found the violation.</param>
+    public List<TimedCall<TCall, TAnswer>> Minimize(LinearizationSearch<TState, TCall, TAnswer> failedSearch)
     {
-        _stepsMax = Math.Min(stepsMax, 100_000 + (16 * found.Steps));
+        _stepsMax = Math.Min(stepsMax, 100_000 + (16 * failedSearch.Steps));
         // Limit each attempt, so that one hard attempt leaves steps for the easy ones.
-        _attemptMax = 10_000 + (2 * found.Steps);
-        IReadOnlyList<TimedCall<TCall, TAnswer>> part = found.Calls;
+        _attemptMax = 10_000 + (2 * failedSearch.Steps);
+        IReadOnlyList<TimedCall<TCall, TAnswer>> part = failedSearch.Calls;
         // Every extension of a non-linearizable prefix is non-linearizable too, so binary search finds the shortest one.
         long[] ends = [.. part.Where(call => !call.IsPending).Select(call => call.Ended).Order()];
         (int good, int bad) = (-1, ends.Length - 1);
         while (bad - good > 1 && _steps < _stepsMax)
         {
             int middle = (good + bad) / 2;
-            if (Fails(Until(part, ends[middle])))
+            if (Fails(TruncateAt(part, ends[middle])))
                 bad = middle;
             else
                 good = middle;
         }
-        List<TimedCall<TCall, TAnswer>> smallest = Until(part, ends[bad]);
+        List<TimedCall<TCall, TAnswer>> smallest = TruncateAt(part, ends[bad]);
         for (int i = smallest.Count - 1; i >= 0 && _steps < _stepsMax; i--)
         {
             if (!model.IsReadOnly(smallest[i].Call))
                 continue;
-            List<TimedCall<TCall, TAnswer>> without = [.. smallest[..i], .. smallest[(i + 1)..]];
-            if (Fails(without))
-                smallest = without;
+            List<TimedCall<TCall, TAnswer>> candidate = [.. smallest[..i], .. smallest[(i + 1)..]];
+            if (Fails(candidate))
+                smallest = candidate;
         }
         return smallest;
     }
@@ -53,7 +53,7 @@ internal sealed class HistoryMinimizer<TState, TCall, TAnswer>(SequentialModel<T
     }
 
     // Returns the history as of a given time. Later calls are dropped, and calls that end later become pending.
-    private static List<TimedCall<TCall, TAnswer>> Until(IReadOnlyList<TimedCall<TCall, TAnswer>> part, long end) =>
+    private static List<TimedCall<TCall, TAnswer>> TruncateAt(IReadOnlyList<TimedCall<TCall, TAnswer>> part, long end) =>
     [
         .. part.Where(call => call.Started <= end).Select(call =>
             call.Ended <= end ? call : new TimedCall<TCall, TAnswer>(call.Call, call.Started, long.MaxValue, default)),

@@ -10,7 +10,7 @@ namespace RaftKv.Testing.Checkers;
 /// </remarks>
 public static class LinearizabilityChecker
 {
-    private const long FirstShare = 4096;
+    private const long InitialStepBudget = 4096;
 
     /// <summary>Checks a history.</summary>
     /// <param name="model">The specification of a correct object.</param>
@@ -24,29 +24,29 @@ public static class LinearizabilityChecker
     {
         ArgumentNullException.ThrowIfNull(model);
         ArgumentNullException.ThrowIfNull(history);
-        List<LinearizationSearch<TState, TCall, TAnswer>> open =
+        List<LinearizationSearch<TState, TCall, TAnswer>> undecided =
         [
-            .. HistoryParts.Split(history, model.Parts).Select(part => new LinearizationSearch<TState, TCall, TAnswer>(model, part)),
+            .. HistoryPartitioner.Split(history, model.Parts).Select(part => new LinearizationSearch<TState, TCall, TAnswer>(model, part)),
         ];
         long steps = 0;
         // Search all parts with a small step limit first, and raise it in rounds. A hard part must not hide an obvious violation in another.
-        for (long share = FirstShare; open.Count > 0 && steps < stepsMax; share *= 8)
+        for (long stepBudget = InitialStepBudget; undecided.Count > 0 && steps < stepsMax; stepBudget *= 8)
         {
-            for (int i = 0; i < open.Count; i++)
+            for (int i = 0; i < undecided.Count; i++)
             {
-                LinearizationSearch<TState, TCall, TAnswer> search = open[i];
-                long before = search.Steps;
-                LinearizabilityOutcome outcome = search.Run(Math.Min(share, before + stepsMax - steps));
-                steps += search.Steps - before;
+                LinearizationSearch<TState, TCall, TAnswer> search = undecided[i];
+                long stepsBefore = search.Steps;
+                LinearizabilityOutcome outcome = search.Run(Math.Min(stepBudget, stepsBefore + stepsMax - steps));
+                steps += search.Steps - stepsBefore;
                 if (outcome == LinearizabilityOutcome.NotLinearizable)
-                    return Verdict(outcome, new HistoryMinimizer<TState, TCall, TAnswer>(model, stepsMax - steps).Find(search), steps);
+                    return Verdict(outcome, new HistoryMinimizer<TState, TCall, TAnswer>(model, stepsMax - steps).Minimize(search), steps);
                 if (outcome == LinearizabilityOutcome.Linearizable)
-                    open.RemoveAt(i--);
+                    undecided.RemoveAt(i--);
             }
         }
-        return open.Count == 0
+        return undecided.Count == 0
             ? Verdict<TCall, TAnswer>(LinearizabilityOutcome.Linearizable, [], steps)
-            : Verdict(LinearizabilityOutcome.Undecided, open[0].Calls, steps);
+            : Verdict(LinearizabilityOutcome.Undecided, undecided[0].Calls, steps);
     }
 
     private static LinearizabilityVerdict<TCall, TAnswer> Verdict<TCall, TAnswer>(

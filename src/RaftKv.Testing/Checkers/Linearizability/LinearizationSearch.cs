@@ -11,19 +11,19 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
 {
     private readonly SequentialModel<TState, TCall, TAnswer> _model;
     private readonly TimedCall<TCall, TAnswer>[] _calls;
-    private readonly UInt128[] _marks;
+    private readonly UInt128[] _callHashes;
 
     // The dead ends, as call sets with their resulting states. Recording them on backtracking is enough, because the set only grows along a path.
-    private readonly HashSet<(UInt128 Set, TState State)> _failed = [];
+    private readonly HashSet<(UInt128 Set, TState State)> _deadEnds = [];
     private readonly Stack<Choice> _chosen = new();
     private readonly Entry _head = new(-1, isEnd: false);
     private readonly List<int> _pending = [];
     private readonly bool[] _isChosen;
-    private UInt128 _set;
+    private UInt128 _setHash;
 
     // The position of a suspended search: the state after the chosen calls, and the next candidates.
     private TState _state;
-    private Entry? _at;
+    private Entry? _cursor;
     private int _nextPending;
 
     public LinearizationSearch(SequentialModel<TState, TCall, TAnswer> model, IReadOnlyList<TimedCall<TCall, TAnswer>> calls)
@@ -33,9 +33,9 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         _isChosen = new bool[_calls.Length];
         // A call set is identified by the XOR of random marks. With 128 bits, a collision is less likely than a hardware error.
         SplittableRandom random = new(0x6C696E656172);
-        _marks = [.. _calls.Select(_ => new UInt128(random.NextUInt64(), random.NextUInt64()))];
-        Link();
-        (_state, _at) = (model.Initial, _head.Next);
+        _callHashes = [.. _calls.Select(_ => new UInt128(random.NextUInt64(), random.NextUInt64()))];
+        BuildEntryList();
+        (_state, _cursor) = (model.Initial, _head.Next);
     }
 
     /// <summary>The calls to linearize.</summary>
@@ -47,38 +47,38 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
     /// <summary>Searches until <see cref="Steps"/> reaches the limit. If the result is undecided, a later call resumes the search.</summary>
     public LinearizabilityOutcome Run(long stepsMax)
     {
-        (TState state, Entry? at, int pending) = (_state, _at, _nextPending);
+        (TState state, Entry? cursor, int pending) = (_state, _cursor, _nextPending);
         while (_head.Next is not null)
         {
             if (Steps >= stepsMax)
             {
-                (_state, _at, _nextPending) = (state, at, pending);
+                (_state, _cursor, _nextPending) = (state, cursor, pending);
                 return LinearizabilityOutcome.Undecided;
             }
             Choice chosen;
-            if (at is { IsEnd: false } begin)
+            if (cursor is { IsEnd: false } begin)
             {
-                if (!Try(begin.Call, ref state, out chosen))
+                if (!TryLinearize(begin.Call, ref state, out chosen))
                 {
-                    at = begin.Next;
+                    cursor = begin.Next;
                     continue;
                 }
                 begin.Unlink();
                 begin.Partner!.Unlink();
                 chosen.Begin = begin;
             }
-            else if (NextPending(ref pending, _calls[at!.Call].Ended, ref state, out chosen))
+            else if (NextPending(ref pending, _calls[cursor!.Call].Ended, ref state, out chosen))
             {
                 // A call with an unknown outcome is linearized only when no completed call can be.
             }
             else
             {
-                if (!Undo(ref state, out at, out pending))
+                if (!Backtrack(ref state, out cursor, out pending))
                     return LinearizabilityOutcome.NotLinearizable;
                 continue;
             }
             _chosen.Push(chosen);
-            (at, pending) = (_head.Next, 0);
+            (cursor, pending) = (_head.Next, 0);
         }
         return LinearizabilityOutcome.Linearizable;
     }
@@ -88,7 +88,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         for (; pending < _pending.Count && _calls[_pending[pending]].Started <= before; pending++)
         {
             int call = _pending[pending];
-            if (_isChosen[call] || _model.IsReadOnly(_calls[call].Call) || !Try(call, ref state, out chosen))
+            if (_isChosen[call] || _model.IsReadOnly(_calls[call].Call) || !TryLinearize(call, ref state, out chosen))
                 continue;
             chosen.Pending = pending;
             return true;
@@ -97,58 +97,58 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         return false;
     }
 
-    private bool Try(int call, ref TState state, out Choice chosen)
+    private bool TryLinearize(int call, ref TState state, out Choice chosen)
     {
         chosen = default;
         Steps++;
-        TState next = _model.Apply(state, _calls[call].Call, out TAnswer correct);
-        if (!_calls[call].IsPending && !_model.Agrees(correct, _calls[call].Answer!))
+        TState next = _model.Apply(state, _calls[call].Call, out TAnswer expected);
+        if (!_calls[call].IsPending && !_model.Agrees(expected, _calls[call].Answer!))
             return false;
-        if (_calls[call].IsPending && ExplainsNothing(call, state, next))
+        if (_calls[call].IsPending && IsRedundant(call, state, next))
             return false;
-        UInt128 set = _set ^ _marks[call];
-        if (_failed.Contains((set, next)))
+        UInt128 set = _setHash ^ _callHashes[call];
+        if (_deadEnds.Contains((set, next)))
             return false;
         chosen = new Choice { Call = call, Before = state, Pending = -1 };
-        (_set, state, _isChosen[call]) = (set, next, true);
+        (_setHash, state, _isChosen[call]) = (set, next, true);
         return true;
     }
 
     // Prunes a call with an unknown outcome in two cases: it changes nothing, or it overwrites the effect of the previous call with an unknown
     // outcome. In the second case, the path without that previous call reaches the same state, and has at least the same choices.
-    private bool ExplainsNothing(int call, TState state, TState next) => next.Equals(state)
+    private bool IsRedundant(int call, TState state, TState next) => next.Equals(state)
         || (_chosen.TryPeek(out Choice last) && last.Begin is null && _model.Apply(last.Before, _calls[call].Call, out _).Equals(next));
 
-    private bool Undo(ref TState state, out Entry? at, out int pending)
+    private bool Backtrack(ref TState state, out Entry? cursor, out int pending)
     {
-        (at, pending) = (null, 0);
+        (cursor, pending) = (null, 0);
         if (!_chosen.TryPop(out Choice last))
             return false;
-        _failed.Add((_set, state));
+        _deadEnds.Add((_setHash, state));
         (state, _isChosen[last.Call]) = (last.Before, false);
-        _set ^= _marks[last.Call];
+        _setHash ^= _callHashes[last.Call];
         if (last.Begin is null)
         {
             // Return to the point where this pending call was chosen, and try the next pending call there.
-            at = FirstEnd();
+            cursor = FirstEnd();
             pending = last.Pending + 1;
             return true;
         }
         last.Begin.Partner!.Relink();
         last.Begin.Relink();
-        at = last.Begin.Next;
+        cursor = last.Begin.Next;
         return true;
     }
 
     private Entry FirstEnd()
     {
-        Entry at = _head.Next!;
-        while (!at.IsEnd)
-            at = at.Next!;
-        return at;
+        Entry cursor = _head.Next!;
+        while (!cursor.IsEnd)
+            cursor = cursor.Next!;
+        return cursor;
     }
 
-    private void Link()
+    private void BuildEntryList()
     {
         List<Entry> entries = [];
         foreach (int call in Enumerable.Range(0, _calls.Length).OrderBy(call => _calls[call].Started))

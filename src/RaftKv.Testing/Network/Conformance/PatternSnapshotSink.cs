@@ -8,10 +8,10 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
 {
     private readonly Lock _lock = new();
     private readonly TaskCompletionSource<string?> _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly List<long> _begins = [];
+    private readonly List<long> _startOffsets = [];
     private byte[] _expected = [];
     private SnapshotDescription? _description;
-    private SnapshotHolding _held = held ?? default;
+    private SnapshotHolding _received = held ?? default;
 
     /// <summary>Completes with null when the snapshot is complete, or with the reason for the failure. Ending twice is an error.</summary>
     public Task<string?> Ended => _ended.Task;
@@ -22,7 +22,7 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         get
         {
             lock (_lock)
-                return [.. _begins];
+                return [.. _startOffsets];
         }
     }
 
@@ -42,7 +42,7 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         get
         {
             lock (_lock)
-                return _held;
+                return _received;
         }
     }
 
@@ -53,12 +53,12 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
 
     void ISnapshotSink.ReadBack(long offset, Span<byte> destination)
     {
-        if (offset + destination.Length > _held.Bytes)
+        if (offset + destination.Length > _received.Bytes)
         {
             throw new TransportFaultException(
-                $"The transport read back the snapshot up to offset {offset + destination.Length}, but the sink has only {_held.Bytes} bytes.");
+                $"The transport read back the snapshot up to offset {offset + destination.Length}, but the sink has only {_received.Bytes} bytes.");
         }
-        PatternSnapshotSource.Fill(_held.Id, offset, destination);
+        PatternSnapshotSource.Fill(_received.Id, offset, destination);
     }
 
     void ISnapshotSink.Begin(SnapshotDescription description, long offset)
@@ -66,16 +66,16 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         ArgumentNullException.ThrowIfNull(description);
         lock (_lock)
         {
-            RequireGoingOn();
-            bool isNext = offset == 0 || (description.Id == _held.Id && offset <= _held.Bytes);
-            if (!isNext)
+            ThrowIfEnded();
+            bool isValidOffset = offset == 0 || (description.Id == _received.Id && offset <= _received.Bytes);
+            if (!isValidOffset)
             {
                 throw new TransportFaultException(
-                    $"The transfer of snapshot {description.Id} resumed at offset {offset}, which does not match the sink's progress ({_held}).");
+                    $"The transfer of snapshot {description.Id} resumed at offset {offset}, which does not match the sink's progress ({_received}).");
             }
             _description = description;
-            _held = new SnapshotHolding(description.Id, offset);
-            _begins.Add(offset);
+            _received = new SnapshotHolding(description.Id, offset);
+            _startOffsets.Add(offset);
         }
     }
 
@@ -84,19 +84,19 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         Writing?.Invoke(offset + bytes.Length);
         lock (_lock)
         {
-            RequireGoingOn();
-            if (_description is null || offset != _held.Bytes || bytes.IsEmpty)
+            ThrowIfEnded();
+            if (_description is null || offset != _received.Bytes || bytes.IsEmpty)
             {
                 throw new TransportFaultException(
-                    $"The transport delivered {bytes.Length} bytes at offset {offset}, which does not match the sink's progress ({_held}).");
+                    $"The transport delivered {bytes.Length} bytes at offset {offset}, which does not match the sink's progress ({_received}).");
             }
             if (_expected.Length < bytes.Length)
                 _expected = new byte[bytes.Length];
             Span<byte> expected = _expected.AsSpan(0, bytes.Length);
-            PatternSnapshotSource.Fill(_held.Id, offset, expected);
+            PatternSnapshotSource.Fill(_received.Id, offset, expected);
             if (!bytes.SequenceEqual(expected))
                 throw new TransportFaultException($"The transport delivered incorrect snapshot bytes at offset {offset}.");
-            _held = _held with { Bytes = _held.Bytes + bytes.Length };
+            _received = _received with { Bytes = _received.Bytes + bytes.Length };
         }
     }
 
@@ -104,7 +104,7 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
 
     void ISnapshotSink.Abort(string reason) => End(reason);
 
-    private void RequireGoingOn()
+    private void ThrowIfEnded()
     {
         if (_ended.Task.IsCompleted)
             throw new TransportFaultException("The transport called the snapshot sink after the fetch had ended.");

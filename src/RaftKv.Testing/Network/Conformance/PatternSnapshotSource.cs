@@ -15,14 +15,14 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
 
     private static readonly byte[] Block = MakeBlock();
 
-    private int _opened;
-    private int _open;
+    private int _totalOpened;
+    private int _openCount;
 
     /// <summary>How many snapshots were opened in total.</summary>
-    public int Opened => Volatile.Read(ref _opened);
+    public int Opened => Volatile.Read(ref _totalOpened);
 
     /// <summary>How many snapshots are open.</summary>
-    public int Open => Volatile.Read(ref _open);
+    public int Open => Volatile.Read(ref _openCount);
 
     /// <summary>Whether the length is announced in advance.</summary>
     /// <value>Default true.</value>
@@ -40,13 +40,13 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
         Span<byte> number = stackalloc byte[sizeof(long)];
         while (destination.Length > 0)
         {
-            int within = (int)(offset % BlockBytes);
-            int count = Math.Min(destination.Length, BlockBytes - within);
-            Block.AsSpan(within, count).CopyTo(destination);
+            int blockOffset = (int)(offset % BlockBytes);
+            int count = Math.Min(destination.Length, BlockBytes - blockOffset);
+            Block.AsSpan(blockOffset, count).CopyTo(destination);
             // Each block begins with its own number, so that no two are equal.
             BinaryPrimitives.WriteInt64LittleEndian(number, offset / BlockBytes * 31 + id);
-            for (int i = within; i < number.Length && i - within < count; i++)
-                destination[i - within] = number[i];
+            for (int i = blockOffset; i < number.Length && i - blockOffset < count; i++)
+                destination[i - blockOffset] = number[i];
             destination = destination[count..];
             offset += count;
         }
@@ -56,8 +56,8 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
     {
         if (atLeast.Index > position.Index)
             return null;
-        Interlocked.Increment(ref _opened);
-        Interlocked.Increment(ref _open);
+        Interlocked.Increment(ref _totalOpened);
+        Interlocked.Increment(ref _openCount);
         return new Reader(this);
     }
 
@@ -92,7 +92,7 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
         public void Dispose()
         {
             if (Interlocked.Exchange(ref _disposed, 1) == 0)
-                Interlocked.Decrement(ref source._open);
+                Interlocked.Decrement(ref source._openCount);
         }
     }
 

@@ -8,27 +8,27 @@ namespace RaftKv.Testing.Network;
 /// <summary>The link from one member to another: a bounded queue and the task that drains it. Messages are dropped when the queue is full.</summary>
 internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, NodeId to)
 {
-    private const int Bound = 4096;
+    private const int Capacity = 4096;
 
     private readonly Channel<Func<MemoryTransport, CancellationToken, ValueTask>> _queue =
-        Channel.CreateBounded<Func<MemoryTransport, CancellationToken, ValueTask>>(new BoundedChannelOptions(Bound) { SingleReader = true });
+        Channel.CreateBounded<Func<MemoryTransport, CancellationToken, ValueTask>>(new BoundedChannelOptions(Capacity) { SingleReader = true });
 
     public void Send(Message message)
     {
         // Encode and decode every message, so that sender and receiver share no mutable state.
         ArrayBufferWriter<byte> wire = new();
         MessageCodec.Write(message, wire);
-        if (MessageCodec.TryRead(wire.WrittenSpan, out Message? read) != OperationStatus.Done)
+        if (MessageCodec.TryRead(wire.WrittenSpan, out Message? decoded) != OperationStatus.Done)
             throw new TransportFaultException("An encoded message could not be decoded.");
-        bool isQueued = _queue.Writer.TryWrite((member, stopping) => member.Receiver.ReceiveAsync([read!], stopping));
+        bool isQueued = _queue.Writer.TryWrite((member, stopping) => member.Receiver.ReceiveAsync([decoded!], stopping));
         if (!isQueued)
             from.Receiver.PeerUnreachable(to);
     }
 
     /// <summary>Queues a notice other than a Raft message. It is dropped if the queue is full.</summary>
-    public void Post(Action<MemoryTransport> tell) => _queue.Writer.TryWrite((member, _) =>
+    public void Post(Action<MemoryTransport> deliver) => _queue.Writer.TryWrite((member, _) =>
     {
-        tell(member);
+        deliver(member);
         return ValueTask.CompletedTask;
     });
 

@@ -13,7 +13,7 @@ namespace RaftKv.Testing.Network;
 public sealed class MemoryNetwork(TimeProvider? time = null)
 {
     private readonly ConcurrentDictionary<NodeId, MemoryTransport> _members = new();
-    private readonly ConcurrentDictionary<(NodeId From, NodeId To), bool> _cut = new();
+    private readonly ConcurrentDictionary<(NodeId From, NodeId To), bool> _cutLinks = new();
 
     /// <summary>A placeholder address for a member.</summary>
     public static EndPoint AddressOf(NodeId member) => new DnsEndPoint($"member{member}.invalid", 1);
@@ -29,18 +29,18 @@ public sealed class MemoryNetwork(TimeProvider? time = null)
     }
 
     /// <summary>Cuts the link from one member to another, in that direction only. Snapshot transfers need both directions.</summary>
-    public void Cut(NodeId from, NodeId to) => _cut[(from, to)] = true;
+    public void Cut(NodeId from, NodeId to) => _cutLinks[(from, to)] = true;
 
     /// <summary>Restores all links.</summary>
-    public void Heal() => _cut.Clear();
+    public void Heal() => _cutLinks.Clear();
 
-    internal bool IsCut(NodeId from, NodeId to) => _cut.ContainsKey((from, to));
+    internal bool IsCut(NodeId from, NodeId to) => _cutLinks.ContainsKey((from, to));
 
     internal void Close(MemoryTransport transport) => _members.TryRemove(KeyValuePair.Create(transport.Self, transport));
 
     // Returns the receiver's transport if it is open, has the sender as a peer, and is reachable.
     internal MemoryTransport? Find(NodeId from, NodeId to) =>
-        !_cut.ContainsKey((from, to)) && _members.TryGetValue(to, out MemoryTransport? member) && member.IsPeer(from) ? member : null;
+        !_cutLinks.ContainsKey((from, to)) && _members.TryGetValue(to, out MemoryTransport? member) && member.IsPeer(from) ? member : null;
 
-    internal MemoryTransport? FindBothWays(NodeId from, NodeId to) => _cut.ContainsKey((to, from)) ? null : Find(from, to);
+    internal MemoryTransport? FindBothWays(NodeId from, NodeId to) => _cutLinks.ContainsKey((to, from)) ? null : Find(from, to);
 }

@@ -12,14 +12,14 @@ internal sealed class MemorySnapshotFetch(
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
-    private SnapshotHolding _held;
+    private SnapshotHolding _received;
 
     public async Task RunAsync(CancellationToken stopping)
     {
         string? reason;
         try
         {
-            _held = sink.Held ?? default;
+            _received = sink.Held ?? default;
             reason = await FetchAsync(stopping).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
@@ -41,26 +41,26 @@ internal sealed class MemorySnapshotFetch(
         long progressAt = time.GetTimestamp();
         while (time.GetElapsedTime(progressAt) < StallTimeout)
         {
-            long before = _held.Bytes;
+            long bytesBefore = _received.Bytes;
             if (network.FindBothWays(to.Self, order.From) is { } member)
             {
-                (bool isOver, string? reason) = Take(member, stopping);
-                if (isOver)
+                (bool isFinished, string? reason) = Transfer(member, stopping);
+                if (isFinished)
                     return reason;
             }
-            if (_held.Bytes > before)
+            if (_received.Bytes > bytesBefore)
                 progressAt = time.GetTimestamp();
             await Task.Delay(RetryPause, time, stopping).ConfigureAwait(false);
         }
         return $"nothing has come for {StallTimeout}";
     }
 
-    private (bool IsOver, string? Reason) Take(MemoryTransport member, CancellationToken stopping)
+    private (bool IsOver, string? Reason) Transfer(MemoryTransport member, CancellationToken stopping)
     {
         SnapshotDescription? description;
         try
         {
-            description = member.Snapshots.Open(to.Self, group, order.AtLeast, _held);
+            description = member.Snapshots.Open(to.Self, group, order.AtLeast, _received);
         }
         catch (Exception e)
         {
@@ -68,9 +68,9 @@ internal sealed class MemorySnapshotFetch(
         }
         if (description is null)
             return (true, $"member {order.From} refused: there is no state here that includes {order.AtLeast}");
-        if (description.Id != _held.Id)
-            _held = new SnapshotHolding(description.Id, 0);
-        sink.Begin(description, _held.Bytes);
+        if (description.Id != _received.Id)
+            _received = new SnapshotHolding(description.Id, 0);
+        sink.Begin(description, _received.Bytes);
         byte[] piece = new byte[PieceBytes];
         while (network.FindBothWays(to.Self, order.From) == member)
         {
@@ -78,7 +78,7 @@ internal sealed class MemorySnapshotFetch(
             int? count;
             try
             {
-                count = member.Snapshots.Read(to.Self, group, description.Id, _held.Bytes, piece);
+                count = member.Snapshots.Read(to.Self, group, description.Id, _received.Bytes, piece);
             }
             catch (Exception e)
             {
@@ -93,8 +93,8 @@ internal sealed class MemorySnapshotFetch(
                 member.Snapshots.Close(to.Self, group);
                 return (true, null);
             }
-            sink.Write(_held.Bytes, piece.AsSpan(0, count.Value));
-            _held = _held with { Bytes = _held.Bytes + count.Value };
+            sink.Write(_received.Bytes, piece.AsSpan(0, count.Value));
+            _received = _received with { Bytes = _received.Bytes + count.Value };
         }
         return (false, null);
     }

@@ -8,22 +8,22 @@ namespace RaftKv.Testing.Network;
 /// </summary>
 internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvider time) : IDisposable
 {
-    private static readonly TimeSpan KeepTime = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(60);
 
     private readonly Lock _lock = new();
     private readonly SortedList<(NodeId Peer, GroupId Group), (ISnapshotReader Reader, long UsedAt)> _open = [];
 
     /// <summary>Returns the snapshot that the peer has begun to fetch, or else opens the newest one. Returns null if there is none.</summary>
-    public SnapshotDescription? Open(NodeId peer, GroupId group, LogPosition atLeast, SnapshotHolding held)
+    public SnapshotDescription? Open(NodeId peer, GroupId group, LogPosition atLeast, SnapshotHolding received)
     {
         lock (_lock)
         {
             CloseUnused();
-            if (_open.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) kept))
+            if (_open.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) existing))
             {
-                SnapshotDescription known = kept.Reader.Description;
-                if (held.Bytes > 0 && known.Id == held.Id && known.Position.Index >= atLeast.Index)
-                    return known;
+                SnapshotDescription description = existing.Reader.Description;
+                if (received.Bytes > 0 && description.Id == received.Id && description.Position.Index >= atLeast.Index)
+                    return description;
                 Close(peer, group);
             }
             ISnapshotReader? opened = source?.Open(group, atLeast);
@@ -38,10 +38,10 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     {
         lock (_lock)
         {
-            if (!_open.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) place) || place.Reader.Description.Id != id)
+            if (!_open.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) entry) || entry.Reader.Description.Id != id)
                 return null;
-            _open[(peer, group)] = (place.Reader, time.GetTimestamp());
-            return place.Reader.Read(offset, destination);
+            _open[(peer, group)] = (entry.Reader, time.GetTimestamp());
+            return entry.Reader.Read(offset, destination);
         }
     }
 
@@ -49,8 +49,8 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     {
         lock (_lock)
         {
-            if (_open.Remove((peer, group), out (ISnapshotReader Reader, long UsedAt) place))
-                place.Reader.Dispose();
+            if (_open.Remove((peer, group), out (ISnapshotReader Reader, long UsedAt) entry))
+                entry.Reader.Dispose();
         }
     }
 
@@ -68,7 +68,7 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     {
         foreach (((NodeId peer, GroupId group), (_, long usedAt)) in _open.ToList())
         {
-            if (time.GetElapsedTime(usedAt) >= KeepTime)
+            if (time.GetElapsedTime(usedAt) >= IdleTimeout)
                 Close(peer, group);
         }
     }

@@ -44,14 +44,14 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
     {
         get
         {
-            Dictionary<NodeId, LogFormatRange> spoken = [];
+            Dictionary<NodeId, LogFormatRange> supported = [];
             foreach (NodeId peer in _links.Keys)
             {
                 if (_network.Find(Self, peer)?.Receiver.Formats is { } formats)
-                    spoken.Add(peer, formats);
+                    supported.Add(peer, formats);
             }
-            Dictionary<NodeId, LogFormatRange> known = _peerFormats;
-            return spoken.Count == known.Count && spoken.All(known.Contains) ? known : _peerFormats = spoken;
+            Dictionary<NodeId, LogFormatRange> cached = _peerFormats;
+            return supported.Count == cached.Count && supported.All(cached.Contains) ? cached : _peerFormats = supported;
         }
     }
 

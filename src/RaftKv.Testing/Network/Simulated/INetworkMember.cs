@@ -15,16 +15,16 @@ internal interface INetworkMember
     void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed);
 
     /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
-    void Take(NodeInput input);
+    void PostInput(NodeInput input);
 
     /// <summary>Passes an input to the driver of a group, if the group runs on the member.</summary>
-    void Take(GroupId group, NodeInput input);
+    void PostInput(GroupId group, NodeInput input);
 
     /// <summary>Passes a message to the driver. A paused member gets it when it resumes.</summary>
     void Receive(Message message);
 
     /// <summary>Passes a datagram to the node. A paused member gets it when it resumes.</summary>
-    void Hear(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram);
+    void ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram);
 
     /// <summary>Runs work that reads this member's disk on behalf of another.</summary>
     void Serve(Action work);

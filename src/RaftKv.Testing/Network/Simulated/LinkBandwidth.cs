@@ -18,14 +18,14 @@ internal sealed class LinkBandwidth(EventQueue events)
     public void Restore() => _bytesPerSecond.Clear();
 
     /// <summary>Returns the time to send the given number of bytes on an idle connection, in microseconds.</summary>
-    public long Transfer(NodeId from, NodeId to, int bytes) => _bytesPerSecond.Count == 0
+    public long TransferMicros(NodeId from, NodeId to, int bytes) => _bytesPerSecond.Count == 0
         ? 0
         : bytes * 1_000_000L / Math.Min(_bytesPerSecond.GetValueOrDefault(from, long.MaxValue), _bytesPerSecond.GetValueOrDefault(to, long.MaxValue));
 
     /// <summary>Queues a message. Returns the microseconds until it has been sent, or null if the queue is full.</summary>
     public long? Enqueue(NodeId from, NodeId to, int bytes)
     {
-        if (Transfer(from, to, bytes) is not (> 0 and var micros))
+        if (TransferMicros(from, to, bytes) is not (> 0 and var micros))
             return 0;
         long queued = Math.Max(0, _busyUntil.GetValueOrDefault((from, to)) - events.NowMicros);
         if (queued > QueueMicrosMax)

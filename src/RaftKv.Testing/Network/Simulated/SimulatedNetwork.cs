@@ -21,12 +21,12 @@ public sealed class SimulatedNetwork
     private readonly SplittableRandom _random;
     private readonly TraceHash _trace;
     private readonly Func<NodeId, INetworkMember> _member;
-    private readonly HashSet<(NodeId From, NodeId To)> _cut = [];
+    private readonly HashSet<(NodeId From, NodeId To)> _cutLinks = [];
     private readonly HashSet<(NodeId From, NodeId To)> _rejected = [];
     private readonly SortedDictionary<(NodeId From, NodeId To), List<Action>> _clogged = [];
     private readonly SortedList<(NodeId To, GroupId Group), SimulatedSnapshotFetch> _fetches = [];
     private readonly ArrayBufferWriter<byte> _wire = new(1024);
-    private readonly Stack<InFlightMessage> _spare = new();
+    private readonly Stack<InFlightMessage> _messagePool = new();
 
     internal SimulatedNetwork(EventQueue events, SplittableRandom random, TraceHash trace, Func<NodeId, INetworkMember> member)
     {
@@ -45,12 +45,12 @@ public sealed class SimulatedNetwork
     internal (NodeId Member, NodeId Only)? Quarantine { get; set; }
 
     /// <summary>Whether any link is cut, clogged, lossy or slow.</summary>
-    internal bool HasFaults => _cut.Count + _rejected.Count + _clogged.Count > 0 || Quarantine is not null || Bandwidth.IsLimited
+    internal bool HasFaults => _cutLinks.Count + _rejected.Count + _clogged.Count > 0 || Quarantine is not null || Bandwidth.IsLimited
         || Faults.LossChance + Faults.RepeatChance + Faults.LateChance + Faults.CorruptChance > 0
         || Faults.DelayMicrosMax > NetworkFaults.None.DelayMicrosMax;
 
     /// <summary>If set, decides whether a member may send its snapshot to another.</summary>
-    internal Func<NodeId, NodeId, bool>? MayGive { get; set; }
+    internal Func<NodeId, NodeId, bool>? MaySendSnapshot { get; set; }
 
     internal LinkBandwidth Bandwidth { get; }
 
@@ -61,7 +61,7 @@ public sealed class SimulatedNetwork
     public long Lost { get; private set; }
 
     /// <summary>Cuts the link from one member to another, in that direction only.</summary>
-    public void Cut(NodeId from, NodeId to) => _cut.Add((from, to));
+    public void Cut(NodeId from, NodeId to) => _cutLinks.Add((from, to));
 
     /// <summary>Cuts all links between a member and the others given, both ways.</summary>
     public void Isolate(NodeId member, IEnumerable<NodeId> others)
@@ -82,9 +82,9 @@ public sealed class SimulatedNetwork
     /// <summary>Restores every link, and delivers the messages that were held back.</summary>
     public void Heal()
     {
-        _cut.Clear();
+        _cutLinks.Clear();
         _rejected.Clear();
-        foreach (Action arrive in _clogged.Values.SelectMany(held => held))
+        foreach (Action arrive in _clogged.Values.SelectMany(delayed => delayed))
             _events.After(0, arrive);
         _clogged.Clear();
     }
@@ -95,16 +95,16 @@ public sealed class SimulatedNetwork
     /// <remarks>As with TCP, the connection closes after its last message. Only a late message can arrive afterwards.</remarks>
     internal void Close(NodeId ended, NodeId other, Func<bool> isDown) => _events.After(
         Faults.DelayMicrosMax,
-        () => Redial(isDown, RedialMicrosMin, () => Transmit(ended, other, () => _member(other).Take(new PeerGoneInput(ended)))));
+        () => Redial(isDown, RedialMicrosMin, () => Transmit(ended, other, () => _member(other).PostInput(new PeerGoneInput(ended)))));
 
     /// <summary>A firewall rejects all traffic between two members until <see cref="Heal"/>. To each, the other's process seems to be gone.</summary>
-    internal void Reject(NodeId one, NodeId other)
+    internal void Reject(NodeId first, NodeId other)
     {
-        foreach ((NodeId from, NodeId to) in new[] { (one, other), (other, one) })
+        foreach ((NodeId from, NodeId to) in new[] { (first, other), (other, first) })
         {
             Cut(from, to);
             if (_rejected.Add((from, to)))
-                Redial(() => _rejected.Contains((from, to)), RedialMicrosMin, () => _member(to).Take(new PeerGoneInput(from)));
+                Redial(() => _rejected.Contains((from, to)), RedialMicrosMin, () => _member(to).PostInput(new PeerGoneInput(from)));
         }
     }
 
@@ -117,7 +117,7 @@ public sealed class SimulatedNetwork
         _trace.Add(bytes);
         if (_random.Chance(Faults.CorruptChance))
         {
-            Damage([.. bytes]);
+            DecodeCorrupted([.. bytes]);
             return;
         }
         if (Bandwidth.Enqueue(message.From, message.To, bytes.Length) is not { } queued)
@@ -125,45 +125,45 @@ public sealed class SimulatedNetwork
             Lost++;
             return;
         }
-        for (int copies = Copies(); copies > 0; copies--)
+        for (int copies = DrawCopyCount(); copies > 0; copies--)
         {
             if (IsLost())
                 continue;
-            if (!_spare.TryPop(out InFlightMessage? parcel))
-                parcel = new InFlightMessage(Arrive);
-            parcel.Fill(message.From, message.To, bytes);
-            _events.After(queued + Delay(), parcel.Arrive);
+            if (!_messagePool.TryPop(out InFlightMessage? packet))
+                packet = new InFlightMessage(Arrive);
+            packet.Fill(message.From, message.To, bytes);
+            _events.After(queued + Delay(), packet.Arrive);
         }
     }
 
     internal void SendProgress(NodeId from, NodeId to, GroupId group, LogIndex applied)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, applied.Value);
-        Transmit(from, to, () => _member(to).Take(group, new PeerAppliedInput(from, applied)));
+        Transmit(from, to, () => _member(to).PostInput(group, new PeerAppliedInput(from, applied)));
     }
 
     internal void SendMembers(NodeId from, NodeId to, MemberNotice notice)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, notice.Index.Value);
-        Transmit(from, to, () => _member(to).Take(notice.Group, new MembersHeardInput(from, notice)));
+        Transmit(from, to, () => _member(to).PostInput(notice.Group, new MembersHeardInput(from, notice)));
     }
 
     internal void SendRepair(NodeId from, NodeId to, RepairNotice notice)
     {
-        _trace.Add(_events.NowMicros, from.Value, to.Value, notice is RepairAnswer answer ? answer.Entries.Length : -1);
-        Transmit(from, to, () => _member(to).Take(notice.Group, new RepairHeardInput(from, notice)));
+        _trace.Add(_events.NowMicros, from.Value, to.Value, notice is RepairAnswer response ? response.Entries.Length : -1);
+        Transmit(from, to, () => _member(to).PostInput(notice.Group, new RepairHeardInput(from, notice)));
     }
 
     internal void SendAttestation(NodeId from, NodeId to, AttestationNotice notice)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, notice.Position.Index.Value);
-        Transmit(from, to, () => _member(to).Take(notice.Group, new AttestationHeardInput(from, notice)));
+        Transmit(from, to, () => _member(to).PostInput(notice.Group, new AttestationHeardInput(from, notice)));
     }
 
     internal void SendDatagram(NodeId from, NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, datagram.Length);
-        Transmit(from, to, () => _member(to).Hear(from, group, datagram));
+        Transmit(from, to, () => _member(to).ReceiveDatagram(from, group, datagram));
     }
 
     /// <summary>Starts a snapshot fetch. The sink's calls run as work of the receiving member.</summary>
@@ -182,10 +182,10 @@ public sealed class SimulatedNetwork
     }
 
     /// <summary>Forgets a fetch that its receiver has ended.</summary>
-    internal void Forget(NodeId to, GroupId group) => _fetches.Remove((to, group));
+    internal void RemoveFetch(NodeId to, GroupId group) => _fetches.Remove((to, group));
 
     /// <summary>Handles a member's crash: its fetches end silently, and the snapshots that it had open for others are gone.</summary>
-    internal void Crashed(NodeId member)
+    internal void OnMemberCrashed(NodeId member)
     {
         foreach ((NodeId To, GroupId Group) key in _fetches.Keys.Where(key => key.To == member).ToList())
             _fetches.Remove(key);
@@ -194,25 +194,25 @@ public sealed class SimulatedNetwork
 
     internal SimulatedSnapshotRegistry OpenSnapshots { get; }
 
-    internal bool IsUnderWay(SimulatedSnapshotFetch fetch) =>
-        _fetches.TryGetValue((fetch.To, fetch.Group), out SimulatedSnapshotFetch? present) && present == fetch;
+    internal bool IsActive(SimulatedSnapshotFetch fetch) =>
+        _fetches.TryGetValue((fetch.To, fetch.Group), out SimulatedSnapshotFetch? current) && current == fetch;
 
-    internal void Ended(SimulatedSnapshotFetch fetch)
+    internal void OnFetchEnded(SimulatedSnapshotFetch fetch)
     {
-        if (IsUnderWay(fetch))
+        if (IsActive(fetch))
             _fetches.Remove((fetch.To, fetch.Group));
     }
 
     /// <summary>Simulates one exchange on a connection. After a message's delay, it either succeeds or breaks the connection.</summary>
-    internal void Step(NodeId from, NodeId to, int bytes, Action works, Action breaks)
+    internal void Exchange(NodeId from, NodeId to, int bytes, Action onSuccess, Action onFailure)
     {
         bool isLost = _random.Chance(Faults.LossChance);
-        _events.After(Bandwidth.Transfer(from, to, bytes) + Delay(), () =>
+        _events.After(Bandwidth.TransferMicros(from, to, bytes) + Delay(), () =>
         {
-            if (isLost || _cut.Contains((from, to)) || _cut.Contains((to, from)))
-                breaks();
+            if (isLost || _cutLinks.Contains((from, to)) || _cutLinks.Contains((to, from)))
+                onFailure();
             else
-                works();
+                onSuccess();
         });
     }
 
@@ -231,17 +231,17 @@ public sealed class SimulatedNetwork
         return served;
     }
 
-    private void Redial(Func<bool> isRefused, long pauseMicros, Action refused)
+    private void Redial(Func<bool> isRefused, long pauseMicros, Action onRefused)
     {
         if (!isRefused())
             return;
-        refused();
-        _events.After(pauseMicros, () => Redial(isRefused, Math.Min(2 * pauseMicros, RedialMicrosMax), refused));
+        onRefused();
+        _events.After(pauseMicros, () => Redial(isRefused, Math.Min(2 * pauseMicros, RedialMicrosMax), onRefused));
     }
 
-    private bool IsQuarantined(NodeId from, NodeId to) => Quarantine is { } only && (from == only.Member || to == only.Member);
+    private bool IsQuarantined(NodeId from, NodeId to) => Quarantine is { } quarantine && (from == quarantine.Member || to == quarantine.Member);
 
-    private int Copies() => _random.Chance(Faults.RepeatChance) ? 2 : 1;
+    private int DrawCopyCount() => _random.Chance(Faults.RepeatChance) ? 2 : 1;
 
     private bool IsLost()
     {
@@ -252,7 +252,7 @@ public sealed class SimulatedNetwork
 
     private void Transmit(NodeId from, NodeId to, Action arrive)
     {
-        for (int copies = Copies(); copies > 0; copies--)
+        for (int copies = DrawCopyCount(); copies > 0; copies--)
         {
             if (!IsLost())
                 _events.After(Delay(), () => Arrive(from, to, arrive));
@@ -269,49 +269,49 @@ public sealed class SimulatedNetwork
 
     private void Arrive(NodeId from, NodeId to, Action arrive)
     {
-        if (!IsHeld(from, to, () => Arrive(from, to, arrive)) && Passes(from, to))
+        if (!TryDefer(from, to, () => Arrive(from, to, arrive)) && CheckLink(from, to))
             arrive();
     }
 
-    private void Arrive(InFlightMessage parcel)
+    private void Arrive(InFlightMessage packet)
     {
-        if (IsHeld(parcel.From, parcel.To, parcel.Arrive))
+        if (TryDefer(packet.From, packet.To, packet.Arrive))
             return;
-        if (Passes(parcel.From, parcel.To))
-            Deliver(parcel);
-        _spare.Push(parcel);
+        if (CheckLink(packet.From, packet.To))
+            Deliver(packet);
+        _messagePool.Push(packet);
     }
 
-    private bool IsHeld(NodeId from, NodeId to, Action arrive)
+    private bool TryDefer(NodeId from, NodeId to, Action arrive)
     {
-        if (_clogged.Count == 0 || IsQuarantined(from, to) || !_clogged.TryGetValue((from, to), out List<Action>? held))
+        if (_clogged.Count == 0 || IsQuarantined(from, to) || !_clogged.TryGetValue((from, to), out List<Action>? delayed))
             return false;
-        held.Add(arrive);
+        delayed.Add(arrive);
         return true;
     }
 
     // A message in flight is lost if its link is cut, as on a broken connection.
-    private bool Passes(NodeId from, NodeId to)
+    private bool CheckLink(NodeId from, NodeId to)
     {
-        bool passes = Quarantine is { } only && IsQuarantined(from, to)
-            ? from == only.Only || to == only.Only
-            : _cut.Count == 0 || !_cut.Contains((from, to));
-        Delivered += passes ? 1 : 0;
-        Lost += passes ? 0 : 1;
-        return passes;
+        bool isLinkUp = Quarantine is { } quarantine && IsQuarantined(from, to)
+            ? from == quarantine.Only || to == quarantine.Only
+            : _cutLinks.Count == 0 || !_cutLinks.Contains((from, to));
+        Delivered += isLinkUp ? 1 : 0;
+        Lost += isLinkUp ? 0 : 1;
+        return isLinkUp;
     }
 
     // In production, the frame's checksum drops a corrupt message. The decoder must still not crash on it.
-    private void Damage(byte[] bytes)
+    private void DecodeCorrupted(byte[] bytes)
     {
         Lost++;
         bytes[_random.Next(bytes.Length)] ^= (byte)(1 << _random.Next(8));
         _ = MessageCodec.TryRead(bytes, out _);
     }
 
-    private void Deliver(InFlightMessage parcel)
+    private void Deliver(InFlightMessage packet)
     {
-        if (MessageCodec.TryRead(parcel.Bytes, out Message? message) != OperationStatus.Done)
+        if (MessageCodec.TryRead(packet.Bytes, out Message? message) != OperationStatus.Done)
             throw new SimulationException("An encoded message could not be decoded.");
         _member(message!.To).Receive(message);
     }

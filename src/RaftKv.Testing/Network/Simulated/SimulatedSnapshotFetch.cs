@@ -16,14 +16,14 @@ internal sealed class SimulatedSnapshotFetch(
     private const int PieceBytes = 4096;
 
     private const long RetryMicros = 100_000;
-    private const long SilenceMicros = 2_000_000;
+    private const long UnreachableMicros = 2_000_000;
     private const long StallMicros = 30_000_000;
 
     // Only a paused sender takes this long to open a snapshot. The real transport detects such a sender with a second connection.
-    private const long FrozenMicros = 10_000_000;
+    private const long OpenTimeoutMicros = 10_000_000;
 
-    private long? _heldId;
-    private long _heldBytes;
+    private long? _snapshotId;
+    private long _receivedBytes;
     private long _begunAt;
     private long _progressAt;
 
@@ -34,18 +34,18 @@ internal sealed class SimulatedSnapshotFetch(
     public void Start()
     {
         _begunAt = _progressAt = events.NowMicros;
-        if (sink.Held is { } held)
-            (_heldId, _heldBytes) = (held.Id, held.Bytes);
+        if (sink.Held is { } received)
+            (_snapshotId, _receivedBytes) = (received.Id, received.Bytes);
         Connect();
     }
 
     public void Abort(string reason)
     {
-        network.Ended(this);
+        network.OnFetchEnded(this);
         run(() => sink.Abort(reason));
     }
 
-    private void Connect() => Step(bytes: 0, () =>
+    private void Connect() => Exchange(bytes: 0, () =>
     {
         if (!network.Serve(order.From, Open))
             Retry();
@@ -53,34 +53,34 @@ internal sealed class SimulatedSnapshotFetch(
 
     private void Retry()
     {
-        if (events.NowMicros - _progressAt >= Math.Max(SilenceMicros, _progressAt - _begunAt))
+        if (events.NowMicros - _progressAt >= Math.Max(UnreachableMicros, _progressAt - _begunAt))
             Abort($"member {order.From} has been away for as long as the transfer had run");
         else
-            Break();
+            OnDisconnected();
     }
 
     private void Open(INetworkMember source)
     {
-        ISnapshotReader? kept = network.OpenSnapshots.Find(order.From, To, Group);
-        if (kept is not null && kept.Description.Id == _heldId && kept.Description.Position.Index >= order.AtLeast.Index)
+        ISnapshotReader? existing = network.OpenSnapshots.Find(order.From, To, Group);
+        if (existing is not null && existing.Description.Id == _snapshotId && existing.Description.Position.Index >= order.AtLeast.Index)
         {
-            events.After(0, WhileUnderWay(() => Begin(kept.Description)));
+            events.After(0, IfActive(() => Begin(existing.Description)));
             return;
         }
         bool isAwaited = true;
-        bool TakeAwaited() => Interlocked.Exchange(ref isAwaited, false) && network.IsUnderWay(this);
+        bool TryEndWait() => Interlocked.Exchange(ref isAwaited, false) && network.IsActive(this);
         void Fail()
         {
-            if (TakeAwaited())
+            if (TryEndWait())
                 Retry();
         }
-        events.After(FrozenMicros, Fail);
-        source.OpenSnapshot(Group, order.AtLeast, opened => Opened(opened, TakeAwaited()), Fail);
+        events.After(OpenTimeoutMicros, Fail);
+        source.OpenSnapshot(Group, order.AtLeast, opened => OnOpened(opened, TryEndWait()), Fail);
     }
 
-    private void Opened(ISnapshotReader? reader, bool isAwaited)
+    private void OnOpened(ISnapshotReader? reader, bool isAwaited)
     {
-        if (isAwaited && reader is not null && network.MayGive?.Invoke(order.From, To) != false)
+        if (isAwaited && reader is not null && network.MaySendSnapshot?.Invoke(order.From, To) != false)
         {
             network.OpenSnapshots.Add(order.From, To, Group, reader);
             Begin(reader.Description);
@@ -93,14 +93,14 @@ internal sealed class SimulatedSnapshotFetch(
 
     private void Begin(SnapshotDescription description)
     {
-        if (description.Id != _heldId)
-            _heldBytes = 0;
-        _heldId = description.Id;
-        run(() => sink.Begin(description, _heldBytes));
+        if (description.Id != _snapshotId)
+            _receivedBytes = 0;
+        _snapshotId = description.Id;
+        run(() => sink.Begin(description, _receivedBytes));
         Continue();
     }
 
-    private void Continue() => Step(PieceBytes, () =>
+    private void Continue() => Exchange(PieceBytes, () =>
     {
         byte[] piece = new byte[PieceBytes];
         int? count = null;
@@ -109,7 +109,7 @@ internal sealed class SimulatedSnapshotFetch(
         {
             try
             {
-                count = network.OpenSnapshots.Find(order.From, To, Group)?.Read(_heldBytes, piece);
+                count = network.OpenSnapshots.Find(order.From, To, Group)?.Read(_receivedBytes, piece);
             }
             catch (Exception e) when (e is OperationCanceledException or StorageCorruptException)
             {
@@ -123,24 +123,24 @@ internal sealed class SimulatedSnapshotFetch(
             return;
         }
         if (count is null)
-            Break();
+            OnDisconnected();
         else if (count == 0)
             Complete();
         else
-            Take(piece.AsMemory(0, count.Value));
+            WriteChunk(piece.AsMemory(0, count.Value));
     });
 
-    private void Take(ReadOnlyMemory<byte> piece)
+    private void WriteChunk(ReadOnlyMemory<byte> piece)
     {
-        run(() => sink.Write(_heldBytes, piece.Span));
-        _heldBytes += piece.Length;
+        run(() => sink.Write(_receivedBytes, piece.Span));
+        _receivedBytes += piece.Length;
         _progressAt = events.NowMicros;
         Continue();
     }
 
     private void Complete()
     {
-        network.Ended(this);
+        network.OnFetchEnded(this);
         bool isAccepted = false;
         run(() =>
         {
@@ -152,19 +152,19 @@ internal sealed class SimulatedSnapshotFetch(
         network.OpenSnapshots.Close(order.From, To, Group);
     }
 
-    private void Break()
+    private void OnDisconnected()
     {
         if (events.NowMicros - _progressAt > StallMicros)
             Abort("nothing has come for a long time");
         else
-            events.After(RetryMicros, WhileUnderWay(Connect));
+            events.After(RetryMicros, IfActive(Connect));
     }
 
-    private void Step(int bytes, Action works) => network.Step(order.From, To, bytes, WhileUnderWay(works), WhileUnderWay(Break));
+    private void Exchange(int bytes, Action onSuccess) => network.Exchange(order.From, To, bytes, IfActive(onSuccess), IfActive(OnDisconnected));
 
-    private Action WhileUnderWay(Action work) => () =>
+    private Action IfActive(Action work) => () =>
     {
-        if (network.IsUnderWay(this))
+        if (network.IsActive(this))
             work();
     };
 }

@@ -7,16 +7,16 @@ namespace RaftKv.Testing.Network;
 /// <summary>The snapshots that simulated members have open for their peers. Each is closed after it has been unused for a minute.</summary>
 internal sealed class SimulatedSnapshotRegistry(EventQueue events)
 {
-    private const long KeepMicros = 60_000_000;
+    private const long IdleTimeoutMicros = 60_000_000;
 
     private readonly SortedList<(NodeId From, NodeId To, GroupId Group), (ISnapshotReader Reader, long UsedAt)> _open = [];
 
     public ISnapshotReader? Find(NodeId from, NodeId to, GroupId group)
     {
-        if (!_open.TryGetValue((from, to, group), out (ISnapshotReader Reader, long UsedAt) place))
+        if (!_open.TryGetValue((from, to, group), out (ISnapshotReader Reader, long UsedAt) entry))
             return null;
-        _open[(from, to, group)] = (place.Reader, events.NowMicros);
-        return place.Reader;
+        _open[(from, to, group)] = (entry.Reader, events.NowMicros);
+        return entry.Reader;
     }
 
     public void Add(NodeId from, NodeId to, GroupId group, ISnapshotReader reader)
@@ -28,8 +28,8 @@ internal sealed class SimulatedSnapshotRegistry(EventQueue events)
 
     public void Close(NodeId from, NodeId to, GroupId group)
     {
-        if (_open.Remove((from, to, group), out (ISnapshotReader Reader, long UsedAt) place))
-            place.Reader.Dispose();
+        if (_open.Remove((from, to, group), out (ISnapshotReader Reader, long UsedAt) entry))
+            entry.Reader.Dispose();
     }
 
     /// <summary>Drops the snapshots of a member that has crashed.</summary>
@@ -40,11 +40,11 @@ internal sealed class SimulatedSnapshotRegistry(EventQueue events)
     }
 
     private void ScheduleExpiry((NodeId From, NodeId To, GroupId Group) key, ISnapshotReader reader) =>
-        events.After(KeepMicros, () =>
+        events.After(IdleTimeoutMicros, () =>
         {
-            if (!_open.TryGetValue(key, out (ISnapshotReader Reader, long UsedAt) place) || place.Reader != reader)
+            if (!_open.TryGetValue(key, out (ISnapshotReader Reader, long UsedAt) entry) || entry.Reader != reader)
                 return;
-            if (place.UsedAt + KeepMicros <= events.NowMicros)
+            if (entry.UsedAt + IdleTimeoutMicros <= events.NowMicros)
                 Close(key.From, key.To, key.Group);
             else
                 ScheduleExpiry(key, reader);

@@ -20,21 +20,21 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
     private const string LogDirectory = "wal";
 
     // A working member learns the leader's commit index within a few ticks.
-    private const int RecogniseTicksMax = 40;
+    private const int DetectionTicksMax = 40;
 
-    private readonly SortedDictionary<NodeId, OldCopy> _copies = [];
+    private readonly SortedDictionary<NodeId, DiskCopy> _copies = [];
 
     /// <summary>Runs a step whose argument is a member.</summary>
     /// <returns>False if the verb is not a damage step.</returns>
-    public bool TryDo(string verb, SimulatedNode node, DiskPlan plan)
+    public bool TryRun(string verb, SimulatedNode node, DiskFaultPlan plan)
     {
         switch (verb)
         {
             case "loses" or "strays":
-                (plan.MayDamageStore, plan.StoreStrays) = (() => atlas.TryDamage(node.Id), verb == "strays");
+                (plan.MayDamageStore, plan.MisdirectsStoreWrite) = (() => atlas.TryDamage(node.Id), verb == "strays");
                 return true;
             case "logloses" or "logstrays":
-                (plan.MayDamageLog, plan.LogStrays) = (() => atlas.TryDamage(node.Id), verb == "logstrays");
+                (plan.MayDamageLog, plan.MisdirectsLogWrite) = (() => atlas.TryDamage(node.Id), verb == "logstrays");
                 return true;
             case "wipe":
                 Wipe(node);
@@ -52,21 +52,21 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
 
     /// <summary>Runs a step whose arguments are a member and a number.</summary>
     /// <returns>False if the verb is not a damage step.</returns>
-    public bool TryDo(string verb, SimulatedNode node, DiskPlan plan, long number)
+    public bool TryRun(string verb, SimulatedNode node, DiskFaultPlan plan, long number)
     {
         switch (verb)
         {
             case "distort":
-                Distort(node, number);
+                CorruptNextCommand(node, number);
                 return true;
             case "rot":
-                RotStore(node, number);
+                CorruptStore(node, number);
                 return true;
             case "logrot" when node.HasLogStore:
-                RotLogStore(node, number);
+                CorruptLogStore(node, number);
                 return true;
             case "logrot":
-                RotLog(node, plan, number);
+                CorruptLog(node, plan, number);
                 return true;
             default:
                 return false;
@@ -74,57 +74,57 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
     }
 
     // Flips a bit in the state machine's file.
-    private void RotStore(SimulatedNode node, long place)
+    private void CorruptStore(SimulatedNode node, long offset)
     {
         if (!node.Disk.Files().Contains(StoreFile) || node.Disk.ReadFile(StoreFile).Length is not (> 0 and var length))
             return;
         if (atlas.TryDamage(node.Id))
-            node.Disk.Corrupt(StoreFile, place % length);
+            node.Disk.Corrupt(StoreFile, offset % length);
     }
 
     // Flips a bit in the next command before it is applied. The log stays correct, but the member's state diverges.
-    private void Distort(SimulatedNode node, long bit) => node.Distortion = command =>
+    private void CorruptNextCommand(SimulatedNode node, long bit) => node.CommandCorruptor = command =>
     {
-        if (command.Payload.IsEmpty || node.TrustedActions > 0 || !atlas.TryDistort(node.Id, command.Position.Index))
+        if (command.Payload.IsEmpty || node.TrustedActions > 0 || !atlas.TryDiverge(node.Id, command.Position.Index))
             return command;
-        node.Distortion = null;
+        node.CommandCorruptor = null;
         byte[] bytes = command.Payload.ToArray();
         bytes[bit / 8 % bytes.Length] ^= (byte)(1 << (int)(bit % 8));
-        cluster.Note(node.Id, "applies something else at", command.Position.Index.Value);
+        cluster.TraceEvent(node.Id, "applies something else at", command.Position.Index.Value);
         return new Command(command.Position, bytes, command.Format);
     };
 
     // Flips a bit of the log before its last batch.
-    private void RotLog(SimulatedNode node, DiskPlan plan, long place)
+    private void CorruptLog(SimulatedNode node, DiskFaultPlan plan, long offset)
     {
-        List<(string File, long Bytes)> sound = [.. BeforeLastBatch(node, plan)];
-        if (sound.Sum(part => part.Bytes) is not (> 0 and var bytes) || !atlas.TryDamage(node.Id))
+        List<(string File, long Bytes)> ranges = [.. RangesBeforeLastBatch(node, plan)];
+        if (ranges.Sum(part => part.Bytes) is not (> 0 and var bytes) || !atlas.TryDamage(node.Id))
             return;
-        place %= bytes;
-        foreach ((string file, long length) in sound)
+        offset %= bytes;
+        foreach ((string file, long length) in ranges)
         {
-            if (place < length)
+            if (offset < length)
             {
-                node.Disk.Corrupt(file, place);
+                node.Disk.Corrupt(file, offset);
                 return;
             }
-            place -= length;
+            offset -= length;
         }
     }
 
     // Flips a bit in the log store's file. At its next start, the store silently loses every flush from that point on.
-    private void RotLogStore(SimulatedNode node, long place)
+    private void CorruptLogStore(SimulatedNode node, long offset)
     {
-        (long from, long to) = SimulatedLogStore.DetectableRange(node.Disk.Flushed());
+        (long from, long to) = SimulatedLogStore.DetectableRange(node.Disk.CopyFlushed());
         if (to > from && atlas.TryDamage(node.Id))
-            node.Disk.Corrupt(SimulatedLogStore.Path, from + (place % (to - from)));
+            node.Disk.Corrupt(SimulatedLogStore.Path, from + (offset % (to - from)));
     }
 
     // Gives the member an empty disk.
     private void Wipe(SimulatedNode node)
     {
         if (atlas.TryWipe(node))
-            node.Wipe(waits: atlas.HasChanged);
+            node.Wipe(waits: atlas.HasMembershipChanged);
     }
 
     // Copies a member's disk for a later "restore" step. A damaged disk is skipped, because restoring it would bring back untracked damage.
@@ -133,7 +133,7 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         if (!node.IsWorking || node.IsPaused || atlas.AreFilesDamaged(node.Id))
             return;
         RaftStatus status = node.Driver!.Status;
-        _copies[node.Id] = new OldCopy(
+        _copies[node.Id] = new DiskCopy(
             node.Disk.Files().ToDictionary(path => path, node.Disk.ReadFile), status.Term, status.Leader, status.Last.Index, node.Incarnation);
     }
 
@@ -142,14 +142,14 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
     // disk.
     private void Restore(SimulatedNode node)
     {
-        bool isKnown = _copies.TryGetValue(node.Id, out OldCopy? copy) && copy.Incarnation == node.Incarnation;
-        if (!isKnown || cluster.Network.Quarantine is not null || cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
+        bool hasCopy = _copies.TryGetValue(node.Id, out DiskCopy? copy) && copy.Incarnation == node.Incarnation;
+        if (!hasCopy || cluster.Network.Quarantine is not null || cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
             return;
         RaftStatus status = leader.Driver!.Status;
         LogIndex acknowledged = status.Peers.FirstOrDefault(peer => peer.Peer == node.Id).Match;
-        bool isNoticed = leader != node && status.Term == copy!.Term && leader.Id == copy.Leader && status.Commit > copy.Last
+        bool isDetectable = leader != node && status.Term == copy!.Term && leader.Id == copy.Leader && status.Commit > copy.Last
             && acknowledged > copy.Last;
-        if (!isNoticed || !atlas.TryWipe(node))
+        if (!isDetectable || !atlas.TryWipe(node))
             return;
         node.Restore(copy!.Files);
         cluster.Network.Quarantine = (node.Id, leader.Id);
@@ -157,33 +157,34 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         {
             node.Start();
         }
-        catch (RaftKvException refused) when (refused.Error == RaftKvError.Storage)
+        catch (RaftKvException error) when (error.Error == RaftKvError.Storage)
         {
             // The copy was already damaged.
-            cluster.Note(node.Id, $"cannot start: {refused.Message}");
+            cluster.TraceEvent(node.Id, $"cannot start: {error.Message}");
         }
-        Await(node, acknowledged, leader, status.Term, RecogniseTicksMax);
+        ScheduleRollbackCheck(node, acknowledged, leader, status.Term, DetectionTicksMax);
     }
 
     // Checks the rolled-back member on every tick. If the copy is from before the member's incarnation was recorded, the member just catches up from
     // the leader. If the leader is lost before the rollback is detected, it becomes undetectable, so the disk is wiped.
-    private void Await(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks) =>
-        cluster.Events.After(cluster.Options.TickMicros, () => Guard(node, acknowledged, leader, term, ticks));
+    private void ScheduleRollbackCheck(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks) =>
+        cluster.Events.After(cluster.Options.TickMicros, () => CheckRollback(node, acknowledged, leader, term, ticks));
 
-    private void Guard(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks)
+    private void CheckRollback(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks)
     {
-        bool isNoticed = node.IsUp && !node.IsWorking;
+        bool isDetected = node.IsUp && !node.IsWorking;
         if (node.IsWorking && !node.IsPaused && node.Driver!.Status.Durable >= acknowledged)
         {
             cluster.Network.Quarantine = null;
             return;
         }
-        bool isOver = isNoticed || (ticks == 0 && !KnowsBetter(node, leader)) || !node.IsUp || node.IsPaused || node.Conditions.DiskHangs
+        bool shouldWipe = isDetected || (ticks == 0 && !MustHaveDetectedRollback(node, leader)) || !node.IsUp || node.IsPaused
+            || node.Conditions.DiskHangs
             || leader is not { IsWorking: true, IsPaused: false } || leader.Driver!.Role != Role.Leader || leader.Driver.Term != term;
-        if (isOver)
+        if (shouldWipe)
         {
             cluster.Network.Quarantine = null;
-            node.Wipe(waits: atlas.HasChanged);
+            node.Wipe(waits: atlas.HasMembershipChanged);
         }
         else if (ticks == 0)
         {
@@ -191,17 +192,17 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
                 $"Member {node.Id} keeps running with an older copy of its disk, although leader {leader.Id} has detected the rollback.");
         }
         else
-            Await(node, acknowledged, leader, term, ticks - 1);
+            ScheduleRollbackCheck(node, acknowledged, leader, term, ticks - 1);
     }
 
     // Whether the member has heard from the leader and has its own incarnation in its configuration. It must then have detected the rollback.
-    private static bool KnowsBetter(SimulatedNode node, SimulatedNode leader) => node.IsWorking && node.Driver!.Leader == leader.Id
+    private static bool MustHaveDetectedRollback(SimulatedNode node, SimulatedNode leader) => node.IsWorking && node.Driver!.Leader == leader.Id
         && node.Driver.Status.Configuration.IncarnationOf(node.Id) == node.Incarnation;
 
     // Returns the ranges where damage is detectable: all earlier segments, and the last segment up to the start of its last batch.
-    private static IEnumerable<(string File, long Bytes)> BeforeLastBatch(SimulatedNode node, DiskPlan plan)
+    private static IEnumerable<(string File, long Bytes)> RangesBeforeLastBatch(SimulatedNode node, DiskFaultPlan plan)
     {
-        SimulatedDisk flushed = node.Disk.Flushed();
+        SimulatedDisk flushed = node.Disk.CopyFlushed();
         if (Verify(flushed) is not { IsSound: true } log)
             yield break;
         foreach (WalSegmentInfo segment in log.Segments.SkipLast(1))
@@ -227,5 +228,5 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         }
     }
 
-    private sealed record OldCopy(IReadOnlyDictionary<string, byte[]> Files, Term Term, NodeId Leader, LogIndex Last, long Incarnation);
+    private sealed record DiskCopy(IReadOnlyDictionary<string, byte[]> Files, Term Term, NodeId Leader, LogIndex Last, long Incarnation);
 }

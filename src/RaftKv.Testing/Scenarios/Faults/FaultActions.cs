@@ -74,7 +74,7 @@ internal sealed class FaultActions
     private readonly MembershipActions _membership;
     private readonly GracefulRestart _restart;
     private readonly Func<int, LogFormatRange> _formatsOfBuild;
-    private readonly List<DiskPlan> _disks = [];
+    private readonly List<DiskFaultPlan> _disks = [];
 
     // The newest build that was installed on any member. The final healing upgrades all members to it.
     private int _newestBuild;
@@ -87,8 +87,8 @@ internal sealed class FaultActions
         _damage = new DamageActions(cluster, atlas);
         _membership = new MembershipActions(cluster, atlas);
         _restart = new GracefulRestart(cluster, drain, Revive);
-        _newestBuild = Builds.Number(cluster.Options.Formats);
-        Plan(cluster.Nodes[0]);
+        _newestBuild = SimulatedBuilds.Number(cluster.Options.Formats);
+        GetDiskPlan(cluster.Nodes[0]);
     }
 
     /// <summary>Whether a newer log format was ever requested.</summary>
@@ -96,10 +96,10 @@ internal sealed class FaultActions
 
     /// <summary>Runs a step.</summary>
     /// <exception cref="FormatException">The text is not a valid fault step.</exception>
-    public void Do(string words)
+    public void Run(string step)
     {
         string leader = (_cluster.Leader ?? _cluster.Nodes[0]).Id.Value.ToString(CultureInfo.InvariantCulture);
-        string[] parts = words.Replace("leader", leader, StringComparison.Ordinal).Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        string[] parts = step.Replace("leader", leader, StringComparison.Ordinal).Split(' ', StringSplitOptions.RemoveEmptyEntries);
         long[] numbers = [.. parts.Skip(1).Select(number => long.Parse(number, CultureInfo.InvariantCulture))];
         switch (parts[0], numbers)
         {
@@ -107,10 +107,10 @@ internal sealed class FaultActions
                 _cluster.Network.Heal();
                 break;
             case ("come", []):
-                _membership.Come();
+                _membership.AddMember();
                 break;
             case ("learner", []):
-                _membership.Come(asLearner: true);
+                _membership.AddMember(asLearner: true);
                 break;
             case ("witness", []):
                 _membership.AddWitness();
@@ -124,22 +124,22 @@ internal sealed class FaultActions
                 break;
             case ("installpower", [var operation]):
                 foreach (SimulatedNode node in _cluster.Nodes)
-                    node.Installs = () => CutPowerWhileItInstalls(node, operation);
+                    node.BeforeSnapshotInstall = () => CutPowerDuringInstall(node, operation);
                 break;
             case ("weather", [var loss, var repeat, var late, var corrupt, var delay]):
-                _cluster.Network.Faults = Weather(loss, repeat, late, corrupt, delay);
+                _cluster.Network.Faults = CreateNetworkFaults(loss, repeat, late, corrupt, delay);
                 break;
             case ("part", [var bits]):
-                Part(bits);
+                Partition(bits);
                 break;
             case ("cut", [var from, var to]):
                 _cluster.Network.Cut(new NodeId(from), new NodeId(to));
                 break;
-            case ("reject", [var one, var other]) when IsMember(one) && IsMember(other):
-                _cluster.Network.Reject(new NodeId(one), new NodeId(other));
+            case ("reject", [var first, var other]) when IsMember(first) && IsMember(other):
+                _cluster.Network.Reject(new NodeId(first), new NodeId(other));
                 break;
             case ("refuse", [var member, var peer]) when IsMember(member):
-                Node(member).Take(new PeerGoneInput(new NodeId(peer)));
+                Node(member).PostInput(new PeerGoneInput(new NodeId(peer)));
                 break;
             case ("narrow" or "bandwidth", [var member, var bytesPerSecond]):
                 _cluster.Network.Bandwidth.Limit(new NodeId(member), bytesPerSecond);
@@ -148,15 +148,15 @@ internal sealed class FaultActions
                 _cluster.Network.Clog(new NodeId(from), new NodeId(to));
                 break;
             case (var verb, [var member]) when IsMember(member):
-                ToMember(verb, Node(member), Plan(Node(member)));
+                ApplyToMember(verb, Node(member), GetDiskPlan(Node(member)));
                 break;
             case (var verb, [var member, var number]) when IsMember(member):
-                ToMember(verb, Node(member), Plan(Node(member)), number);
+                ApplyToMember(verb, Node(member), GetDiskPlan(Node(member)), number);
                 break;
             case (_, [> 0 and var absent, ..]) when absent > _cluster.Options.Members:
                 break;
             default:
-                throw new FormatException($"'{words}' is not a valid fault for a cluster of {_cluster.Options.Members} members.");
+                throw new FormatException($"'{step}' is not a valid fault for a cluster of {_cluster.Options.Members} members.");
         }
     }
 
@@ -169,10 +169,10 @@ internal sealed class FaultActions
 
     /// <summary>Clears all faults of a member, and makes sure that it runs the newest build.</summary>
     /// <remarks>An <c>installpower</c> fault stays armed, because most snapshots are sent when absent members return.</remarks>
-    public void Mend(SimulatedNode node)
+    public void Heal(SimulatedNode node)
     {
-        Plan(node).Clear();
-        node.Distortion = null;
+        GetDiskPlan(node).Clear();
+        node.CommandCorruptor = null;
         node.Disk.CapacityBytes = long.MaxValue;
         node.Conditions.TickMicros = _cluster.Options.TickMicros;
         node.Conditions.DiskMicrosMax = _cluster.Options.DiskMicrosMax;
@@ -180,11 +180,11 @@ internal sealed class FaultActions
         node.Conditions.EntryBytesMax = null;
         node.EndHang();
         node.Resume();
-        Install(node, _newestBuild);
+        InstallBuild(node, _newestBuild);
         Start(node);
     }
 
-    private static NetworkFaults Weather(long loss, long repeat, long late, long corrupt, long delay) => new()
+    private static NetworkFaults CreateNetworkFaults(long loss, long repeat, long late, long corrupt, long delay) => new()
     {
         LossChance = loss / 1000.0,
         RepeatChance = repeat / 1000.0,
@@ -198,12 +198,12 @@ internal sealed class FaultActions
 
     private SimulatedNode Node(long number) => _cluster.Node(new NodeId(number));
 
-    private void ToMember(string verb, SimulatedNode node, DiskPlan disk)
+    private void ApplyToMember(string verb, SimulatedNode node, DiskFaultPlan disk)
     {
         switch (verb)
         {
             case "upgrade" or "downgrade":
-                Install(node, Builds.Number(node.Formats) + (verb == "upgrade" ? 1 : -1));
+                InstallBuild(node, SimulatedBuilds.Number(node.Formats) + (verb == "upgrade" ? 1 : -1));
                 break;
             case "crash" when node.IsUp:
                 node.Crash();
@@ -253,13 +253,13 @@ internal sealed class FaultActions
             case "crash" or "kill" or "stop" or "transfer":
                 break;
             default:
-                if (!_damage.TryDo(verb, node, disk) && !_membership.TryDo(verb, node.Id))
+                if (!_damage.TryRun(verb, node, disk) && !_membership.TryRun(verb, node.Id))
                     throw new FormatException($"'{verb} {node.Id}' is not a valid fault.");
                 break;
         }
     }
 
-    private void ToMember(string verb, SimulatedNode node, DiskPlan disk, long number)
+    private void ApplyToMember(string verb, SimulatedNode node, DiskFaultPlan disk, long number)
     {
         switch (verb)
         {
@@ -294,37 +294,37 @@ internal sealed class FaultActions
                 node.Conditions.DiskMicrosMax = number;
                 break;
             default:
-                if (_damage.TryDo(verb, node, disk, number))
+                if (_damage.TryRun(verb, node, disk, number))
                     break;
                 throw new FormatException($"'{verb} {node.Id} {number}' is not a valid fault.");
         }
     }
 
-    private void CutPowerWhileItInstalls(SimulatedNode installing, long operation)
+    private void CutPowerDuringInstall(SimulatedNode installing, long operation)
     {
         foreach (SimulatedNode node in _cluster.Nodes)
-            node.Installs = null;
-        Plan(installing).FatalOperation = installing.Disk.Operations + operation;
+            node.BeforeSnapshotInstall = null;
+        GetDiskPlan(installing).FatalOperation = installing.Disk.Operations + operation;
     }
 
-    private void Part(long bits)
+    private void Partition(long bits)
     {
-        foreach (SimulatedNode one in _cluster.Nodes)
+        foreach (SimulatedNode first in _cluster.Nodes)
         {
             foreach (SimulatedNode other in _cluster.Nodes)
             {
-                if ((bits >> (int)(one.Id.Value - 1) & 1) != (bits >> (int)(other.Id.Value - 1) & 1))
-                    _cluster.Network.Cut(one.Id, other.Id);
+                if ((bits >> (int)(first.Id.Value - 1) & 1) != (bits >> (int)(other.Id.Value - 1) & 1))
+                    _cluster.Network.Cut(first.Id, other.Id);
             }
         }
     }
 
     // A stopped member stays stopped, and runs the new build at its next start.
-    private void Install(SimulatedNode node, int build)
+    private void InstallBuild(SimulatedNode node, int build)
     {
         node.Formats = _formatsOfBuild(build);
-        _newestBuild = Math.Max(_newestBuild, Builds.Number(node.Formats));
-        if (!node.IsUp || node.Formats == node.Speaks)
+        _newestBuild = Math.Max(_newestBuild, SimulatedBuilds.Number(node.Formats));
+        if (!node.IsUp || node.Formats == node.ProcessFormats)
             return;
         node.Kill();
         Start(node);
@@ -334,7 +334,7 @@ internal sealed class FaultActions
     // performs few flushes.
     private void Revive(SimulatedNode node)
     {
-        DiskPlan disk = Plan(node);
+        DiskFaultPlan disk = GetDiskPlan(node);
         (disk.FatalOperation, disk.StoreOperationsLeft) = (0, 0);
         Start(node);
     }
@@ -344,25 +344,25 @@ internal sealed class FaultActions
     {
         if (node.IsUp && !node.IsWorking)
             node.Kill();
-        _ = Plan(node);
+        _ = GetDiskPlan(node);
         try
         {
             node.Start();
         }
-        catch (RaftKvException refused) when (_atlas.IsDamaged(node.Id) && refused.Error == RaftKvError.Storage)
+        catch (RaftKvException error) when (_atlas.IsDamaged(node.Id) && error.Error == RaftKvError.Storage)
         {
-            _cluster.Note(node.Id, $"cannot start: {refused.Message}");
+            _cluster.TraceEvent(node.Id, $"cannot start: {error.Message}");
         }
-        if (node.StartFailure is { } failure && !IsExcused(node, failure))
+        if (node.StartFailure is { } failure && !IsFailureExpected(node, failure))
             throw new SimulationException($"Member {node.Id} cannot start although no disk fault was injected: {failure.Message}", failure);
     }
 
     // Returns a disk's fault plan, and creates the plans for new members.
-    private DiskPlan Plan(SimulatedNode node)
+    private DiskFaultPlan GetDiskPlan(SimulatedNode node)
     {
         while (_disks.Count < _cluster.Nodes.Count)
         {
-            _disks.Add(new DiskPlan());
+            _disks.Add(new DiskFaultPlan());
             _cluster.Nodes[_disks.Count - 1].Disk.Faults = _disks[^1].Next;
         }
         return _disks[(int)node.Id.Value - 1];
@@ -374,8 +374,8 @@ internal sealed class FaultActions
     {
         if (!_atlas.TryWipe(node))
             return false;
-        node.Wipe(waits: _atlas.HasChanged);
-        Mend(node);
+        node.Wipe(waits: _atlas.HasMembershipChanged);
+        Heal(node);
         return true;
     }
 
@@ -386,6 +386,6 @@ internal sealed class FaultActions
     /// <param name="reason">
     /// The failure. Corruption is expected only after injected damage, because a failed operation leaves the files intact.
     /// </param>
-    public bool IsExcused(SimulatedNode node, StorageException? reason) => _atlas.AreFilesDamaged(node.Id)
-        || (reason is not StorageCorruptException && (node.Disk.CapacityBytes != long.MaxValue || Plan(node).HasFailed));
+    public bool IsFailureExpected(SimulatedNode node, StorageException? reason) => _atlas.AreFilesDamaged(node.Id)
+        || (reason is not StorageCorruptException && (node.Disk.CapacityBytes != long.MaxValue || GetDiskPlan(node).HasFailed));
 }

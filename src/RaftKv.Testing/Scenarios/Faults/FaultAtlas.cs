@@ -16,7 +16,7 @@ namespace RaftKv.Testing.Scenarios;
 internal sealed class FaultAtlas
 {
     private readonly SimulatedCluster _cluster;
-    private readonly bool _givesState;
+    private readonly bool _supportsSnapshots;
     private readonly bool _comparesStates;
 
     // The damaged members, each with whether its disk was replaced afterwards.
@@ -24,48 +24,48 @@ internal sealed class FaultAtlas
     private readonly HashSet<NodeId> _lostDisks = [];
 
     // The members whose state machine applied a corrupted command, each with the first such index.
-    private readonly SortedDictionary<NodeId, LogIndex> _distorted = [];
+    private readonly SortedDictionary<NodeId, LogIndex> _diverged = [];
 
     // The members that are fetching a snapshot from a member whose state has diverged.
-    private readonly SortedSet<NodeId> _infected = [];
-    private readonly SortedDictionary<NodeId, long> _distortions = [];
+    private readonly SortedSet<NodeId> _fetchingDivergedState = [];
+    private readonly SortedDictionary<NodeId, long> _divergenceChanges = [];
     private readonly SortedSet<NodeId> _leaving = [];
-    private readonly SortedSet<NodeId> _wereMembers = [];
-    private readonly List<(SimulatedMembership Wish, SimulatedNode Node, long Boot)> _wishes = [];
+    private readonly SortedSet<NodeId> _allTimeMembers = [];
+    private readonly List<(SimulatedMembership Request, SimulatedNode Node, long Boot)> _pendingChanges = [];
 
     // The members whose incarnation is in every voter's configuration, so that a replaced disk is detected.
-    private readonly SortedSet<NodeId> _recorded = [];
-    private Configuration _settled;
-    private Configuration _latest;
+    private readonly SortedSet<NodeId> _recordedIncarnations = [];
+    private Configuration _settledConfig;
+    private Configuration _latestConfig;
     private bool _isChanging;
 
     public FaultAtlas(SimulatedCluster cluster)
     {
         _cluster = cluster;
-        _givesState = cluster.Nodes[0].Machine is ISnapshotMachine;
-        _comparesStates = _givesState && cluster.Nodes[0].Machine is IAttestedMachine && cluster.Options.AttestationTicks > 0;
-        _settled = _latest = new Configuration([.. cluster.Nodes.Select(node => node.Id)]);
-        _wereMembers.UnionWith(_settled.Members());
+        _supportsSnapshots = cluster.Nodes[0].Machine is ISnapshotMachine;
+        _comparesStates = _supportsSnapshots && cluster.Nodes[0].Machine is IAttestedMachine && cluster.Options.AttestationTicks > 0;
+        _settledConfig = _latestConfig = new Configuration([.. cluster.Nodes.Select(node => node.Id)]);
+        _allTimeMembers.UnionWith(_settledConfig.Members());
     }
 
     /// <summary>The members whose stored state was damaged or lost. They may refuse to work, but must never give wrong results.</summary>
     public IReadOnlyCollection<NodeId> Damaged => _damaged.Keys;
 
     /// <summary>Whether a member's stored state was damaged or lost, and the cluster has not accepted a new disk for it since.</summary>
-    public bool IsDamaged(NodeId member) => _damaged.ContainsKey(member) || _distorted.ContainsKey(member);
+    public bool IsDamaged(NodeId member) => _damaged.ContainsKey(member) || _diverged.ContainsKey(member);
 
     /// <summary>Whether the files on a member's current disk are damaged. A replacement disk starts out undamaged.</summary>
     public bool AreFilesDamaged(NodeId member) =>
-        (_damaged.TryGetValue(member, out bool isReplaced) && !isReplaced) || _distorted.ContainsKey(member);
+        (_damaged.TryGetValue(member, out bool isReplaced) && !isReplaced) || _diverged.ContainsKey(member);
 
     /// <summary>Whether a member's state has diverged through a corrupted command, and has not been repaired.</summary>
-    public bool IsDistorted(NodeId member) => _distorted.ContainsKey(member);
+    public bool IsDiverged(NodeId member) => _diverged.ContainsKey(member);
 
     /// <summary>Whether any member's state has diverged.</summary>
-    public bool AreDistorted => _distorted.Count > 0;
+    public bool IsAnyDiverged => _diverged.Count > 0;
 
     /// <summary>How often a member's state has diverged or been repaired.</summary>
-    public long Distortions(NodeId member) => _distortions.GetValueOrDefault(member);
+    public long DivergenceChanges(NodeId member) => _divergenceChanges.GetValueOrDefault(member);
 
     /// <summary>
     /// Whether so many voters have ever diverged or been damaged that no majority may agree on the digest of a slice of the state. Repaired members
@@ -76,9 +76,9 @@ internal sealed class FaultAtlas
         get
         {
             // During a membership change, the leader's configuration is newer than the settled one.
-            Configuration present = _cluster.Leader?.Driver?.Status.Configuration ?? _settled;
-            return _distortions.Keys.Union(_damaged.Keys).Count(member => _settled.IsVoter(member) || present.IsVoter(member))
-                > (Math.Min(_settled.Voters.Length, present.Voters.Length) - 1) / 2;
+            Configuration current = _cluster.Leader?.Driver?.Status.Configuration ?? _settledConfig;
+            return _divergenceChanges.Keys.Union(_damaged.Keys).Count(member => _settledConfig.IsVoter(member) || current.IsVoter(member))
+                > (Math.Min(_settledConfig.Voters.Length, current.Voters.Length) - 1) / 2;
         }
     }
 
@@ -89,36 +89,36 @@ internal sealed class FaultAtlas
     public bool HasLostDisk(NodeId member) => _lostDisks.Contains(member);
 
     /// <summary>The members whose disks were replaced, and whose new disks the cluster has not accepted yet.</summary>
-    public IEnumerable<NodeId> Awaited => _damaged.Where(member => member.Value).Select(member => member.Key)
-        .Where(member => _settled.IncarnationOf(member) != _cluster.Node(member).Incarnation);
+    public IEnumerable<NodeId> AwaitingAdmission => _damaged.Where(member => member.Value).Select(member => member.Key)
+        .Where(member => _settledConfig.IncarnationOf(member) != _cluster.Node(member).Incarnation);
 
     /// <summary>Whether a membership change may be in progress.</summary>
     public bool IsChanging
     {
         get
         {
-            Look();
+            Refresh();
             return _isChanging;
         }
     }
 
     /// <summary>Whether the membership may differ from the initial one.</summary>
-    public bool HasChanged { get; private set; }
+    public bool HasMembershipChanged { get; private set; }
 
     /// <summary>
     /// The quorum that must stay available while all other members are stopped. The state of its members must not be corrupted in the meantime.
     /// </summary>
-    public IReadOnlyList<NodeId> Spared { get; set; } = [];
+    public IReadOnlyList<NodeId> ProtectedQuorum { get; set; } = [];
 
     /// <summary>A description of the damage.</summary>
-    public string Words => string.Join(' ', _damaged.Select(member => $"{member.Key}{(member.Value ? " (new disk)" : "")}")
-        .Concat(_distorted.Select(member => $"{member.Key} (distorted at {member.Value})")));
+    public string Description => string.Join(' ', _damaged.Select(member => $"{member.Key}{(member.Value ? " (new disk)" : "")}")
+        .Concat(_diverged.Select(member => $"{member.Key} (distorted at {member.Value})")));
 
     /// <summary>Whether a node is a member in the last settled configuration.</summary>
-    public bool IsMember(NodeId node) => _settled.IsMember(node);
+    public bool IsMember(NodeId node) => _settledConfig.IsMember(node);
 
     /// <summary>Whether a node is a voter in the last settled configuration.</summary>
-    public bool IsVoter(NodeId node) => _settled.IsVoter(node);
+    public bool IsVoter(NodeId node) => _settledConfig.IsVoter(node);
 
     /// <summary>Whether a member's removal was ever requested.</summary>
     public bool MayHaveLeft(NodeId node) => _leaving.Contains(node);
@@ -126,61 +126,61 @@ internal sealed class FaultAtlas
     /// <summary>
     /// Whether a node was a member in any settled configuration. A node whose addition was overwritten in the log may wrongly believe that it was.
     /// </summary>
-    public bool WasMember(NodeId node) => _wereMembers.Contains(node);
+    public bool WasMember(NodeId node) => _allTimeMembers.Contains(node);
 
     /// <summary>The number of voters in the last settled configuration.</summary>
-    public int Voters => _settled.Voters.Length;
+    public int Voters => _settledConfig.Voters.Length;
 
     /// <summary>Marks a member as damaged, provided that an undamaged quorum remains.</summary>
     public bool TryDamage(NodeId member)
     {
-        bool isBorne = IsBorne(member);
-        if (isBorne)
+        bool isTolerated = IsDamageTolerated(member);
+        if (isTolerated)
             _damaged[member] = false;
-        return isBorne;
+        return isTolerated;
     }
 
     /// <summary>
     /// Records that a member applies a corrupted command. This is allowed only if the members eventually compare their states, and a quorum keeps the
     /// correct state.
     /// </summary>
-    public bool TryDistort(NodeId member, LogIndex index)
+    public bool TryDiverge(NodeId member, LogIndex index)
     {
-        bool isFoundOut = _comparesStates && _cluster.Nodes.Any(node => Builds.Compares(Builds.Number(node.Formats)));
-        if (!isFoundOut || Spared.Contains(member) || !IsBorne(member))
+        bool isDetectable = _comparesStates && _cluster.Nodes.Any(node => SimulatedBuilds.ComparesStates(SimulatedBuilds.Number(node.Formats)));
+        if (!isDetectable || ProtectedQuorum.Contains(member) || !IsDamageTolerated(member))
             return false;
-        if (_distorted.TryAdd(member, index))
-            Changed(member);
+        if (_diverged.TryAdd(member, index))
+            CountDivergenceChange(member);
         return true;
     }
 
     /// <summary>Whether a member may send its snapshot to another. A snapshot of a diverged state makes its receiver diverge too.</summary>
-    public bool MayGive(NodeId from, NodeId to)
+    public bool MaySendSnapshot(NodeId from, NodeId to)
     {
-        if (!_distorted.TryGetValue(from, out LogIndex index))
-            _infected.Remove(to);
-        else if (TryDistort(to, index))
-            _infected.Add(to);
+        if (!_diverged.TryGetValue(from, out LogIndex index))
+            _fetchingDivergedState.Remove(to);
+        else if (TryDiverge(to, index))
+            _fetchingDivergedState.Add(to);
         else
             return false;
         return true;
     }
 
     /// <summary>Records that a member has installed another member's snapshot.</summary>
-    public void Replaced(NodeId member)
+    public void OnSnapshotInstalled(NodeId member)
     {
-        if (!_infected.Remove(member))
-            PutRight(member);
+        if (!_fetchingDivergedState.Remove(member))
+            MarkRepaired(member);
     }
 
     /// <summary>
     /// Records that a member restarted from its last checkpoint. Replaying the log undoes any corruption after that checkpoint.
     /// </summary>
-    public void Opened(SimulatedNode node)
+    public void OnRestarted(SimulatedNode node)
     {
-        _infected.Remove(node.Id);
-        if (_distorted.TryGetValue(node.Id, out LogIndex index) && node.Machine!.Applied.Index < index)
-            PutRight(node.Id);
+        _fetchingDivergedState.Remove(node.Id);
+        if (_diverged.TryGetValue(node.Id, out LogIndex index) && node.Machine!.Applied.Index < index)
+            MarkRepaired(node.Id);
     }
 
     /// <summary>
@@ -190,12 +190,12 @@ internal sealed class FaultAtlas
     /// </summary>
     public bool TryWipe(SimulatedNode node)
     {
-        Look();
-        if (!_givesState || !_recorded.Contains(node.Id) || !TryDamage(node.Id))
+        Refresh();
+        if (!_supportsSnapshots || !_recordedIncarnations.Contains(node.Id) || !TryDamage(node.Id))
             return false;
         _damaged[node.Id] = true;
         _lostDisks.Add(node.Id);
-        PutRight(node.Id);
+        MarkRepaired(node.Id);
         return true;
     }
 
@@ -206,53 +206,53 @@ internal sealed class FaultAtlas
     /// </param>
     public bool MayLeave(NodeId member, bool isReplaced)
     {
-        Look();
-        int least = Math.Max(1, isReplaced ? 1 : _cluster.Options.Members - 1);
-        if (_isChanging || !_settled.IsVoter(member) || _settled.Voters.Length <= least || (isReplaced && !_givesState))
+        Refresh();
+        int votersMin = Math.Max(1, isReplaced ? 1 : _cluster.Options.Members - 1);
+        if (_isChanging || !_settledConfig.IsVoter(member) || _settledConfig.Voters.Length <= votersMin || (isReplaced && !_supportsSnapshots))
             return false;
-        NodeId[] left = [.. _settled.Voters.ToArray().Where(voter => voter != member)];
-        return Bears(left, NodeId.None);
+        NodeId[] remaining = [.. _settledConfig.Voters.ToArray().Where(voter => voter != member)];
+        return HasIntactQuorum(remaining, NodeId.None);
     }
 
     /// <summary>Whether a node is a learner in the last settled configuration.</summary>
-    public bool IsLearner(NodeId node) => _settled.IsLearner(node);
+    public bool IsLearner(NodeId node) => _settledConfig.IsLearner(node);
 
     /// <summary>Whether a member may be added. That requires snapshots, because the start of the log may be gone.</summary>
-    public bool MayCome() => _givesState && !IsChanging;
+    public bool MayAddMember() => _supportsSnapshots && !IsChanging;
 
     /// <summary>Records that a membership change was requested.</summary>
-    public void Changing(SimulatedMembership wish, SimulatedNode node, NodeId leaving)
+    public void OnChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leaving)
     {
-        (_isChanging, HasChanged) = (true, true);
-        _wishes.Add((wish, node, node.Boot));
+        (_isChanging, HasMembershipChanged) = (true, true);
+        _pendingChanges.Add((change, node, node.BootNumber));
         if (leaving != NodeId.None)
             _leaving.Add(leaving);
     }
 
     /// <summary>Updates the settled configuration and the damage records from the leader's status.</summary>
-    public void Look()
+    public void Refresh()
     {
-        _wishes.RemoveAll(wish => wish.Wish.IsOver || wish.Node.Boot != wish.Boot);
-        if (_wishes.Count > 0 || _cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
+        _pendingChanges.RemoveAll(change => change.Request.IsOver || change.Node.BootNumber != change.Boot);
+        if (_pendingChanges.Count > 0 || _cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
             return;
         RaftStatus status = leader.Driver!.Status;
-        Configuration now = _latest = status.Configuration;
+        Configuration config = _latestConfig = status.Configuration;
         // Also check the leader's own disk, because a slow leader can commit with its followers' acknowledgements alone.
-        bool isHeldByAll = LogIndex.Min(status.Commit, status.Durable) >= status.ConfigurationIndex && !now.IsJoint
-            && status.Peers.All(peer => !now.IsVoter(peer.Peer) || Holds(peer, status));
-        foreach (MemberIncarnation disk in isHeldByAll ? now.Incarnations : [])
-            _recorded.Add(disk.Node);
-        bool isSettled = status.Commit == status.Last.Index && status.Last.Term == status.Term && !now.IsJoint && now.Joining.IsEmpty;
+        bool isOnAllVoters = LogIndex.Min(status.Commit, status.Durable) >= status.ConfigurationIndex && !config.IsJoint
+            && status.Peers.All(peer => !config.IsVoter(peer.Peer) || HasConfiguration(peer, status));
+        foreach (MemberIncarnation disk in isOnAllVoters ? config.Incarnations : [])
+            _recordedIncarnations.Add(disk.Node);
+        bool isSettled = status.Commit == status.Last.Index && status.Last.Term == status.Term && !config.IsJoint && config.Joining.IsEmpty;
         if (!isSettled)
             return;
-        (_settled, _isChanging) = (now, false);
-        _wereMembers.UnionWith(now.Members());
+        (_settledConfig, _isChanging) = (config, false);
+        _allTimeMembers.UnionWith(config.Members());
         foreach (NodeId member in _damaged.Keys.ToArray())
         {
             // A member is intact again once all voters have recorded its new disk. A voter without that record would refuse to vote for the member.
-            bool isWhole = _damaged[member] && isHeldByAll && _cluster.Network.Quarantine?.Member != member
-                && now.IsMember(member) && now.IncarnationOf(member) == _cluster.Node(member).Incarnation;
-            if (isWhole)
+            bool isIntact = _damaged[member] && isOnAllVoters && _cluster.Network.Quarantine?.Member != member
+                && config.IsMember(member) && config.IncarnationOf(member) == _cluster.Node(member).Incarnation;
+            if (isIntact)
             {
                 _damaged.Remove(member);
                 _lostDisks.Remove(member);
@@ -260,31 +260,31 @@ internal sealed class FaultAtlas
         }
     }
 
-    private bool IsBorne(NodeId member)
+    private bool IsDamageTolerated(NodeId member)
     {
-        Look();
+        Refresh();
         bool isDamaged = IsDamaged(member);
         return _isChanging
-            ? isDamaged && (_settled.IsVoter(member) || !_latest.IsVoter(member))
-            : !_settled.IsVoter(member) || Bears(_settled.Voters, isDamaged ? NodeId.None : member);
+            ? isDamaged && (_settledConfig.IsVoter(member) || !_latestConfig.IsVoter(member))
+            : !_settledConfig.IsVoter(member) || HasIntactQuorum(_settledConfig.Voters, isDamaged ? NodeId.None : member);
     }
 
     /// <summary>Records that a member's state is correct again.</summary>
-    public void PutRight(NodeId member)
+    public void MarkRepaired(NodeId member)
     {
-        if (_distorted.Remove(member))
-            Changed(member);
+        if (_diverged.Remove(member))
+            CountDivergenceChange(member);
     }
 
-    private void Changed(NodeId member) => _distortions[member] = Distortions(member) + 1;
+    private void CountDivergenceChange(NodeId member) => _divergenceChanges[member] = DivergenceChanges(member) + 1;
 
     // Whether a voter's current disk holds the configuration. The leader's match index counts only if it refers to that disk.
-    private bool Holds(PeerStatus peer, RaftStatus status) => peer.Match >= status.ConfigurationIndex
+    private bool HasConfiguration(PeerStatus peer, RaftStatus status) => peer.Match >= status.ConfigurationIndex
         && status.Configuration.IncarnationOf(peer.Peer) == _cluster.Node(peer.Peer).Incarnation;
 
-    private bool Bears(ReadOnlySpan<NodeId> voters, NodeId more)
+    private bool HasIntactQuorum(ReadOnlySpan<NodeId> voters, NodeId alsoDamaged)
     {
-        int lost = more == NodeId.None ? 0 : 1;
+        int lost = alsoDamaged == NodeId.None ? 0 : 1;
         foreach (NodeId voter in voters)
             lost += IsDamaged(voter) ? 1 : 0;
         return lost <= (voters.Length - 1) / 2;

@@ -15,13 +15,13 @@ internal sealed class GracefulRestart(SimulatedCluster cluster, Func<SimulatedNo
     {
         if (!node.IsWorking || node.IsPaused)
             return;
-        long boot = node.Boot;
+        long boot = node.BootNumber;
         Task drained = drain(node);
-        When(node, boot, () => drained.IsCompleted, () =>
+        PollUntil(node, boot, () => drained.IsCompleted, () =>
         {
             drained.GetAwaiter().GetResult();
             node.Stop();
-            When(node, boot, () => !node.IsWorking, () => Exit(node, downtimeMicros));
+            PollUntil(node, boot, () => !node.IsWorking, () => Exit(node, downtimeMicros));
         });
     }
 
@@ -29,16 +29,16 @@ internal sealed class GracefulRestart(SimulatedCluster cluster, Func<SimulatedNo
     {
         node.Exit();
         long end = cluster.NowMicros + downtimeMicros;
-        When(node, node.Boot, () => cluster.NowMicros >= end, () => start(node));
+        PollUntil(node, node.BootNumber, () => cluster.NowMicros >= end, () => start(node));
     }
 
-    private void When(SimulatedNode node, long boot, Func<bool> condition, Action next) => cluster.Events.After(PollMicros, () =>
+    private void PollUntil(SimulatedNode node, long boot, Func<bool> condition, Action next) => cluster.Events.After(PollMicros, () =>
     {
-        if (node.Boot != boot)
+        if (node.BootNumber != boot)
             return;
         if (!node.IsPaused && condition())
             next();
         else
-            When(node, boot, condition, next);
+            PollUntil(node, boot, condition, next);
     });
 }

@@ -9,40 +9,40 @@ namespace RaftKv.Testing.Scenarios;
 internal sealed class MemberFailureCheck(SimulatedCluster cluster, FaultAtlas atlas, FaultActions faults)
 {
     /// <summary>Subscribes to the cluster's callbacks. A violation is thrown from the callback that reports it.</summary>
-    public void Attend()
+    public void Subscribe()
     {
-        cluster.Faulted = Faulted;
-        cluster.StateRefused = Refused;
-        cluster.StateSetAside = SetAside;
-        cluster.StateJudged = Judge;
+        cluster.Faulted = OnFaulted;
+        cluster.SnapshotRejected = OnSnapshotRejected;
+        cluster.StateQuarantined = OnStateQuarantined;
+        cluster.StateVerdictReached = OnStateVerdict;
     }
 
     // A snapshot between undamaged members must never be corrupt.
-    private void Refused(SimulatedNode node, NodeId from, StorageException reason)
+    private void OnSnapshotRejected(SimulatedNode node, NodeId from, StorageException reason)
     {
-        if (reason is StorageCorruptException && !faults.IsExcused(node, reason) && !faults.IsExcused(cluster.Node(from), reason))
+        if (reason is StorageCorruptException && !faults.IsFailureExpected(node, reason) && !faults.IsFailureExpected(cluster.Node(from), reason))
             throw new SimulationException($"Member {node.Id} cannot install the snapshot from member {from}: {reason.Message}", reason);
     }
 
     // Checks that a store is found corrupt only after injected damage. Otherwise a rebuild from the other members could hide a bug in the store.
-    private void SetAside(SimulatedNode node, StorageCorruptException damage)
+    private void OnStateQuarantined(SimulatedNode node, StorageCorruptException damage)
     {
-        if (!faults.IsExcused(node, damage))
+        if (!faults.IsFailureExpected(node, damage))
         {
             throw new SimulationException(
                 $"Member {node.Id} cannot open its state machine's files although no disk fault was injected: {damage.Message}");
         }
     }
 
-    private void Judge(SimulatedNode node, StateVerdict verdict)
+    private void OnStateVerdict(SimulatedNode node, StateVerdict verdict)
     {
         switch (verdict)
         {
             case StateVerdict.Opened:
-                atlas.Opened(node);
+                atlas.OnRestarted(node);
                 break;
             case StateVerdict.Replaced:
-                atlas.Replaced(node.Id);
+                atlas.OnSnapshotInstalled(node.Id);
                 break;
             case StateVerdict.Diverged when !atlas.IsDamaged(node.Id):
                 throw new SimulationException(
@@ -51,27 +51,27 @@ internal sealed class MemberFailureCheck(SimulatedCluster cluster, FaultAtlas at
                 throw new SimulationException($"Member {node.Id} has found damage in its state, but no fault has damaged it.");
             case StateVerdict.Disputed when !atlas.MayBeDisputed:
                 throw new SimulationException($"Leader {node.Id} of {node.Driver!.Status.Configuration} cannot determine the correct state, "
-                    + $"although a majority has it. Damaged members: {atlas.Words}.");
+                    + $"although a majority has it. Damaged members: {atlas.Description}.");
             default:
                 break;
         }
     }
 
-    private void Faulted(SimulatedNode node, RaftKvException reason)
+    private void OnFaulted(SimulatedNode node, RaftKvException reason)
     {
         if (reason.Error == RaftKvError.Removed && (atlas.MayHaveLeft(node.Id) || !atlas.WasMember(node.Id)))
             return;
-        if (reason.Error == RaftKvError.FormatNotSpoken && !node.Speaks.Covers(cluster.Checks.NewestFormat))
+        if (reason.Error == RaftKvError.FormatNotSpoken && !node.ProcessFormats.Covers(cluster.Checks.NewestFormat))
             return;
         // A diverged member may stop, if it was corrupted repeatedly or if its state machine threw on the corrupted command.
-        bool isOfState = node.IsIsolated || (node.MachineFailure is { } failure && ReferenceEquals(reason.InnerException, failure));
-        if (reason.Error == RaftKvError.Faulted && atlas.IsDistorted(node.Id) && isOfState)
+        bool isCausedByState = node.IsIsolated || (node.MachineFailure is { } failure && ReferenceEquals(reason.InnerException, failure));
+        if (reason.Error == RaftKvError.Faulted && atlas.IsDiverged(node.Id) && isCausedByState)
             return;
-        StorageException? met = reason.InnerException as StorageException;
-        bool isStorage = reason.Error == RaftKvError.Storage || met is not null;
+        StorageException? storageError = reason.InnerException as StorageException;
+        bool isStorage = reason.Error == RaftKvError.Storage || storageError is not null;
         // A member with a wiped or rolled-back disk may detect that it lost acknowledged entries. That fault has no StorageException.
-        bool isExcused = faults.IsExcused(node, met) || (met is null && atlas.IsDamaged(node.Id));
-        if (!isStorage || !isExcused)
+        bool isExpected = faults.IsFailureExpected(node, storageError) || (storageError is null && atlas.IsDamaged(node.Id));
+        if (!isStorage || !isExpected)
             throw new SimulationException($"Member {node.Id} faulted: {reason.Message}", reason);
     }
 }

@@ -14,12 +14,12 @@ internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atl
     private const int NewNodesMax = 4;
 
     /// <summary>Starts a new node, and asks the leader to add it.</summary>
-    public void Come(bool asLearner = false)
+    public void AddMember(bool asLearner = false)
     {
-        if (!atlas.MayCome() || Leader() is not { } leader || NewNode(leader) is not { } node)
+        if (!atlas.MayAddMember() || Leader() is not { } leader || NewNode(leader) is not { } node)
             return;
         EndPoint address = SimulatedCluster.AddressOf(node.Id);
-        Ask(leader, asLearner ? MembershipChange.AddLearner(node.Id, address) : MembershipChange.Add(node.Id, address), NodeId.None);
+        RequestChange(leader, asLearner ? MembershipChange.AddLearner(node.Id, address) : MembershipChange.Add(node.Id, address), NodeId.None);
     }
 
     /// <summary>Starts a new node, and asks each leader to add it as a witness until one has done so.</summary>
@@ -32,7 +32,7 @@ internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atl
         void Retry()
         {
             if (!atlas.IsChanging && !atlas.WasMember(node.Id) && Leader() is { } leader)
-                Ask(leader, MembershipChange.AddWitness(node.Id, SimulatedCluster.AddressOf(node.Id)), NodeId.None);
+                RequestChange(leader, MembershipChange.AddWitness(node.Id, SimulatedCluster.AddressOf(node.Id)), NodeId.None);
             if (!atlas.WasMember(node.Id))
                 cluster.Events.After(cluster.Options.TickMicros, Retry);
         }
@@ -47,25 +47,25 @@ internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atl
 
     /// <summary>Runs a step whose argument is a member.</summary>
     /// <returns>False if the verb is not a membership step.</returns>
-    public bool TryDo(string verb, NodeId member)
+    public bool TryRun(string verb, NodeId member)
     {
         switch (verb)
         {
             case "leave":
-                if (atlas.MayLeave(member, isReplaced: false) && Leader() is { } first)
-                    Ask(first, MembershipChange.Remove(member), member);
+                if (atlas.MayLeave(member, isReplaced: false) && Leader() is { } removeLeader)
+                    RequestChange(removeLeader, MembershipChange.Remove(member), member);
                 return true;
             case "replace":
-                if (atlas.MayLeave(member, isReplaced: true) && Leader() is { } second && NewNode(second) is { } node)
-                    Ask(second, MembershipChange.Replace(member, node.Id, SimulatedCluster.AddressOf(node.Id)), member);
+                if (atlas.MayLeave(member, isReplaced: true) && Leader() is { } replaceLeader && NewNode(replaceLeader) is { } node)
+                    RequestChange(replaceLeader, MembershipChange.Replace(member, node.Id, SimulatedCluster.AddressOf(node.Id)), member);
                 return true;
             case "demote":
-                if (atlas.MayLeave(member, isReplaced: false) && Leader() is { } third)
-                    Ask(third, MembershipChange.Demote(member), NodeId.None);
+                if (atlas.MayLeave(member, isReplaced: false) && Leader() is { } demoteLeader)
+                    RequestChange(demoteLeader, MembershipChange.Demote(member), NodeId.None);
                 return true;
             case "promote":
-                if (!atlas.IsChanging && atlas.IsLearner(member) && !atlas.IsDamaged(member) && Leader() is { } fourth)
-                    Ask(fourth, MembershipChange.Promote(member), NodeId.None);
+                if (!atlas.IsChanging && atlas.IsLearner(member) && !atlas.IsDamaged(member) && Leader() is { } promoteLeader)
+                    RequestChange(promoteLeader, MembershipChange.Promote(member), NodeId.None);
                 return true;
             default:
                 return false;
@@ -78,6 +78,6 @@ internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atl
     private SimulatedNode? NewNode(SimulatedNode leader) =>
         cluster.Nodes.Count < cluster.Options.Members + NewNodesMax ? cluster.AddNode(leader.Formats) : null;
 
-    private void Ask(SimulatedNode leader, MembershipChange change, NodeId leaving) =>
-        atlas.Changing(leader.Change(change), leader, leaving);
+    private void RequestChange(SimulatedNode leader, MembershipChange change, NodeId leaving) =>
+        atlas.OnChangeRequested(leader.Change(change), leader, leaving);
 }

@@ -11,26 +11,26 @@ internal sealed class StateTrust
 {
     private readonly FaultAtlas _atlas;
     private readonly SimulatedNode _node;
-    private readonly long _distortions;
+    private readonly long _divergenceChanges;
     private readonly long _boot;
     private readonly bool _isIsolated;
-    private readonly bool _isSound;
+    private readonly bool _wasCorrectAtStart;
 
     /// <summary>Starts tracking at the beginning of a call to a member.</summary>
     public StateTrust(FaultAtlas atlas, SimulatedNode node)
     {
-        (_atlas, _node, _distortions, _boot, _isIsolated) = (atlas, node, atlas.Distortions(node.Id), node.Boot, node.IsIsolated);
-        _isSound = !atlas.IsDistorted(node.Id);
+        (_atlas, _node, _divergenceChanges, _boot, _isIsolated) = (atlas, node, atlas.DivergenceChanges(node.Id), node.BootNumber, node.IsIsolated);
+        _wasCorrectAtStart = !atlas.IsDiverged(node.Id);
     }
 
     /// <summary>Whether the member's state has been correct throughout the call.</summary>
-    public bool IsGiven => _isSound && _atlas.Distortions(_node.Id) == _distortions;
+    public bool IsTrusted => _wasCorrectAtStart && _atlas.DivergenceChanges(_node.Id) == _divergenceChanges;
 
     /// <summary>Call this when the member has responded.</summary>
     /// <exception cref="SimulationException">The member knew throughout the call that its state had diverged.</exception>
-    public void Answered()
+    public void OnResponse()
     {
-        if (_isIsolated && _node.IsIsolated && _node.Boot == _boot)
+        if (_isIsolated && _node.IsIsolated && _node.BootNumber == _boot)
             throw new SimulationException($"Member {_node.Id} served a request after it learned that its state differs from the majority's.");
     }
 }

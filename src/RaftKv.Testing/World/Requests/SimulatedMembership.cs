@@ -12,7 +12,7 @@ public sealed class SimulatedMembership : MembershipInput
     }
 
     /// <summary>Whether the change has ended. If its member crashed, it never ends.</summary>
-    public new bool IsOver => Succeeded || Failure is not null;
+    public bool IsOver => Succeeded || Failure is not null;
 
     /// <summary>Whether the change was made.</summary>
     public bool Succeeded { get; private set; }

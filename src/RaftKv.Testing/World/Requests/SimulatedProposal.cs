@@ -12,7 +12,7 @@ public sealed class SimulatedProposal : ProposalInput
     }
 
     /// <summary>Whether it has ended. If its member crashed, it never ends, and its outcome is unknown.</summary>
-    public new bool IsOver => Result is not null || Failure is not null;
+    public bool IsOver => Result is not null || Failure is not null;
 
     /// <summary>The state machine's result, or null if the command was not applied.</summary>
     public CommandResult? Result { get; private set; }

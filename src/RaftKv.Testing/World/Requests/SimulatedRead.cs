@@ -10,7 +10,7 @@ public sealed class SimulatedRead : ReadInput
     internal SimulatedRead(Action serve) => _serve = serve;
 
     /// <summary>Whether the read has ended. If its member crashed, it never ends.</summary>
-    public new bool IsOver => Succeeded || Failure is not null;
+    public bool IsOver => Succeeded || Failure is not null;
 
     /// <summary>Whether the member had caught up, so that the read ran.</summary>
     public bool Succeeded { get; private set; }

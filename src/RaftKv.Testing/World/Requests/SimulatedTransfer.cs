@@ -12,7 +12,7 @@ public sealed class SimulatedTransfer : TransferInput
     }
 
     /// <summary>Whether the transfer has ended. If its member crashed, it never ends.</summary>
-    public new bool IsOver => Leader is not null || Failure is not null;
+    public bool IsOver => Leader is not null || Failure is not null;
 
     /// <summary>The new leader, or null until the transfer has succeeded.</summary>
     public NodeId? Leader { get; private set; }

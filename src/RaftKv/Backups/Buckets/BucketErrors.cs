@@ -10,7 +10,7 @@ internal static class BucketErrors
     /// <param name="action">What failed, such as "Cannot list s3://bucket".</param>
     /// <param name="status">The HTTP status of the response.</param>
     /// <param name="code">The service's error code.</param>
-    public static Exception OfResponse(string action, int status, string? code) => (status, code) switch
+    public static Exception FromResponse(string action, int status, string? code) => (status, code) switch
     {
         (_, "NoSuchKey" or "BlobNotFound") => new FileNotFoundException($"{action}: the file does not exist."),
         (_, "InvalidObjectState" or "BlobArchived" or "BlobBeingRehydrated") => new InvalidDataException(
@@ -21,16 +21,16 @@ internal static class BucketErrors
     };
 
     /// <summary>Translates a failure without a response, such as a broken connection or missing credentials.</summary>
-    public static IOException OfClient(string action, Exception failure)
+    public static IOException FromClientFailure(string action, Exception failure)
     {
         string cause = UrlText.Redact(((failure as AggregateException)?.InnerException ?? failure).Message.ReplaceLineEndings(" "));
         string message = $"{action}: {cause.TrimEnd('.')}.";
         List<Exception> chain = [];
         for (Exception? link = failure; link is not null; link = link.InnerException)
             chain.Add(link);
-        bool isOfNetwork = chain.Exists(static link =>
+        bool isNetworkError = chain.Exists(static link =>
             link is IOException or HttpRequestException or SocketException or TimeoutException or OperationCanceledException);
-        return isOfNetwork && !chain.Exists(static link => link is AuthenticationException)
+        return isNetworkError && !chain.Exists(static link => link is AuthenticationException)
             ? new IOException(message)
             : new TargetRefusedException(message);
     }

@@ -14,18 +14,18 @@ internal sealed class BucketRequest : IDisposable
     private const int BufferedBytesMax = 16 << 20;
 
     private readonly Lock _lock = new();
-    private readonly TransferContext? _job = TransferContext.Current;
+    private readonly TransferContext? _transfer = TransferContext.Current;
     private readonly CancellationTokenSource _deadline;
-    private readonly CancellationTokenSource _either;
+    private readonly CancellationTokenSource _linkedSource;
     private bool _isDisposed;
 
     public BucketRequest(TimeProvider time, CancellationToken cancellationToken)
     {
         _deadline = new CancellationTokenSource(IdleTimeMax, time);
-        _either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline.Token);
+        _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline.Token);
     }
 
-    public CancellationToken Token => _either.Token;
+    public CancellationToken Token => _linkedSource.Token;
 
     public bool HasTimedOut => _deadline.IsCancellationRequested;
 
@@ -37,14 +37,14 @@ internal sealed class BucketRequest : IDisposable
     {
         if (!ContentRangeHeaderValue.TryParse(contentRange, out ContentRangeHeaderValue? range) || range.From != offset || range.Length is null)
             throw new InvalidOperationException("The service did not return the requested range.");
-        for (Memory<byte> rest = buffer[..(int)Math.Min(buffer.Length, range.Length.Value - offset)]; !rest.IsEmpty; Progress())
+        for (Memory<byte> rest = buffer[..(int)Math.Min(buffer.Length, range.Length.Value - offset)]; !rest.IsEmpty; ReportProgress())
             rest = rest[await body.ReadAtLeastAsync(rest, 1, throwOnEndOfStream: true, Token).ConfigureAwait(false)..];
         return range.Length.Value;
     }
 
     /// <summary>Restarts the timeout of this request, and that of its backup job.</summary>
     /// <param name="unconfirmedBytes">How many bytes were sent that the service may not have received yet.</param>
-    public void Progress(long unconfirmedBytes = 0)
+    public void ReportProgress(long unconfirmedBytes = 0)
     {
         TimeSpan inTransit = TimeSpan.FromSeconds(Math.Min(unconfirmedBytes, BufferedBytesMax) / BytesPerSecondMin);
         lock (_lock)
@@ -56,14 +56,14 @@ internal sealed class BucketRequest : IDisposable
             _deadline.CancelAfter(IdleTimeMax + inTransit);
 #pragma warning restore RS0030
         }
-        _job?.Progress(inTransit);
+        _transfer?.Progress(inTransit);
     }
 
     public void Dispose()
     {
         lock (_lock)
             _isDisposed = true;
-        _either.Dispose();
+        _linkedSource.Dispose();
         _deadline.Dispose();
     }
 
@@ -74,7 +74,7 @@ internal sealed class BucketRequest : IDisposable
         public override int Read(byte[] buffer, int offset, int count)
         {
             int read = base.Read(buffer, offset, count);
-            request.Progress(unconfirmedBytes: Position);
+            request.ReportProgress(unconfirmedBytes: Position);
             return read;
         }
     }

@@ -85,7 +85,7 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
         try
         {
             T response = await send(request).ConfigureAwait(false);
-            request.Progress();
+            request.ReportProgress();
             return response;
         }
         catch (Exception failure)
@@ -94,7 +94,9 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
             string action = $"Cannot {verb} {this}";
             if (request.HasTimedOut)
                 throw new IOException($"{action}: the service did not respond within {BucketRequest.IdleTimeMax.TotalSeconds} s.");
-            throw ResponseOf(failure) is var (status, code) ? BucketErrors.OfResponse(action, status, code) : BucketErrors.OfClient(action, failure);
+            throw ResponseOf(failure) is var (status, code)
+                ? BucketErrors.FromResponse(action, status, code)
+                : BucketErrors.FromClientFailure(action, failure);
         }
     }
 

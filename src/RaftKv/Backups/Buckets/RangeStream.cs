@@ -73,7 +73,7 @@ internal sealed class RangeStream : Stream
         {
             if (_requested.Count > 0)
                 _closing.Cancel();
-            Abandon();
+            DiscardPrefetched();
             _closing.Dispose();
         }
         base.Dispose(disposing);
@@ -83,7 +83,7 @@ internal sealed class RangeStream : Stream
     private void Fetch()
     {
         if (Position != _buffered.End)
-            Abandon();
+            DiscardPrefetched();
         _rangesInFlight = Math.Min(RangesInFlightMax, _rangesInFlight + 1);
         (byte[] spare, _buffer, _buffered) = (_buffer, [], (-1, -1));
         for (long next = Position + ((long)_requested.Count * RangeBytes); _requested.Count < _rangesInFlight && next < Length; next += RangeBytes)
@@ -99,10 +99,10 @@ internal sealed class RangeStream : Stream
     }
 
     // No caller needs these ranges, so their failures are observed and ignored.
-    private void Abandon()
+    private void DiscardPrefetched()
     {
         while (_requested.TryDequeue(out (long, byte[], Task<long> Length) range))
-            _ = range.Length.ContinueWith(static ended => ended.Exception, default, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+            _ = range.Length.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
         _rangesInFlight = 0;
     }
 }

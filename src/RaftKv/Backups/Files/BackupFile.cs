@@ -13,13 +13,13 @@ internal static class BackupFile
     /// <param name="name">The file's name.</param>
     /// <param name="file">The file's bytes.</param>
     /// <param name="keys">The keys to choose from.</param>
-    /// <param name="opened">Receives the ID of the file's key, or 0 for a plain file.</param>
+    /// <param name="onKeyId">Receives the ID of the file's key, or 0 for a plain file.</param>
     /// <exception cref="InvalidDataException">The file is truncated or damaged. The message includes the offset.</exception>
     /// <exception cref="RaftKvException">The file needs another key.</exception>
-    public static IEnumerable<ReadOnlyMemory<byte>> Read(string name, Stream file, BackupKeys keys, Action<long>? opened = null)
+    public static IEnumerable<ReadOnlyMemory<byte>> Read(string name, Stream file, BackupKeys keys, Action<long>? onKeyId = null)
     {
         using DecryptingStream frames = new(file, name, keys);
-        opened?.Invoke(frames.KeyId);
+        onKeyId?.Invoke(frames.KeyId);
         foreach (ReadOnlyMemory<byte> piece in BackupFrames.Read(name, frames))
             yield return piece;
         frames.RequireEnd();

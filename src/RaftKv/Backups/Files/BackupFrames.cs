@@ -13,21 +13,21 @@ internal static class BackupFrames
     public const int PayloadBytesMax = 256 * 1024;
 
     private const int HeaderBytes = 8;
-    private const int VersionAt = 4;
+    private const int VersionOffset = 4;
 
-    private static ReadOnlySpan<byte> Start => "RKBK\u0001\0\0\0"u8;
+    private static ReadOnlySpan<byte> FileHeader => "RKBK\u0001\0\0\0"u8;
 
     /// <summary>Frames the content, and returns the file in chunks. Each chunk is valid until the next is requested.</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> Write(string name, IEnumerable<ReadOnlyMemory<byte>> content)
     {
-        yield return Start.ToArray();
-        uint sum = Seed(name);
+        yield return FileHeader.ToArray();
+        uint checksum = Seed(name);
         byte[] header = new byte[HeaderBytes];
         foreach (ReadOnlyMemory<byte> piece in content)
         {
-            for (int at = 0; at < piece.Length; at += PayloadBytesMax)
+            for (int position = 0; position < piece.Length; position += PayloadBytesMax)
             {
-                ReadOnlyMemory<byte> payload = piece.Slice(at, Math.Min(PayloadBytesMax, piece.Length - at));
+                ReadOnlyMemory<byte> payload = piece.Slice(position, Math.Min(PayloadBytesMax, piece.Length - position));
                 yield return Header(payload.Span);
                 yield return payload;
             }
@@ -37,8 +37,8 @@ internal static class BackupFrames
         byte[] Header(ReadOnlySpan<byte> payload)
         {
             BinaryPrimitives.WriteInt32LittleEndian(header, payload.Length);
-            sum = Sum(sum, header, payload);
-            BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(4), sum);
+            checksum = ChainChecksum(checksum, header, payload);
+            BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(4), checksum);
             return header;
         }
     }
@@ -51,13 +51,13 @@ internal static class BackupFrames
         byte[] payload = [];
         long offset = 0;
         Fill(header);
-        if (!header.AsSpan().SequenceEqual(Start))
+        if (!header.AsSpan().SequenceEqual(FileHeader))
         {
-            throw new InvalidDataException(header.AsSpan().StartsWith(Start[..VersionAt])
-                ? $"its format {BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(VersionAt))} is not known to this build"
+            throw new InvalidDataException(header.AsSpan().StartsWith(FileHeader[..VersionOffset])
+                ? $"its format {BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(VersionOffset))} is not known to this build"
                 : "it does not have the header of a backup");
         }
-        for (uint sum = Seed(name); ;)
+        for (uint checksum = Seed(name); ;)
         {
             long frame = offset;
             Fill(header);
@@ -67,8 +67,8 @@ internal static class BackupFrames
             if (payload.Length < length)
                 payload = new byte[length];
             Fill(payload.AsSpan(0, length));
-            sum = Sum(sum, header, payload.AsSpan(0, length));
-            if (sum != BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(4)))
+            checksum = ChainChecksum(checksum, header, payload.AsSpan(0, length));
+            if (checksum != BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(4)))
                 throw new InvalidDataException($"it is damaged in the frame at byte {frame}");
             if (length == 0)
                 yield break;
@@ -87,9 +87,9 @@ internal static class BackupFrames
     /// <summary>
     /// Checks whether the file appears to end with the empty final frame. Eight zero bytes do not qualify, because a truncated file may end in zeros.
     /// </summary>
-    public static bool HasEnd(Stream file)
+    public static bool HasFinalFrame(Stream file)
     {
-        if (file.Length < Start.Length + HeaderBytes)
+        if (file.Length < FileHeader.Length + HeaderBytes)
             return false;
         Span<byte> last = stackalloc byte[HeaderBytes];
         file.Seek(-HeaderBytes, SeekOrigin.End);
@@ -99,6 +99,6 @@ internal static class BackupFrames
 
     private static uint Seed(string name) => Crc32C.Compute(Encoding.ASCII.GetBytes(name));
 
-    private static uint Sum(uint before, ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload) =>
-        Crc32C.Compute(Crc32C.Compute(before, header[..4]), payload);
+    private static uint ChainChecksum(uint previous, ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload) =>
+        Crc32C.Compute(Crc32C.Compute(previous, header[..4]), payload);
 }

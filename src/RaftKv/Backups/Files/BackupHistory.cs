@@ -8,16 +8,16 @@ internal sealed class BackupHistory
 {
     private readonly Dictionary<long, BackupName> _changes = [];
     private readonly Dictionary<long, BackupName> _fulls = [];
-    private readonly Dictionary<long, (BackupName Root, int Depth)> _places = [];
+    private readonly Dictionary<long, (BackupName Root, int Depth)> _treePositions = [];
 
     public BackupHistory(ulong id, IEnumerable<BackupName> files)
     {
         Id = id;
         foreach (BackupName file in files.Where(file => file.History == id))
             (file.IsFull ? _fulls : _changes)[file.Id] = file;
-        Place();
-        Changes = [.. _changes.Values.OrderBy(Rank)];
-        Fulls = [.. _fulls.Values.OrderBy(full => _changes.TryGetValue(full.Id, out BackupName? changes) ? Rank(changes) : Rank(full))];
+        ComputeTreePositions();
+        Changes = [.. _changes.Values.OrderBy(SortKey)];
+        Fulls = [.. _fulls.Values.OrderBy(full => _changes.TryGetValue(full.Id, out BackupName? changes) ? SortKey(changes) : SortKey(full))];
     }
 
     public ulong Id { get; }
@@ -34,7 +34,7 @@ internal sealed class BackupHistory
     /// <summary>Whether the history has its first change file but no full backup, as when the first one was interrupted.</summary>
     public bool IsUnfinished => Fulls.Count == 0 && Changes is [{ Parent: 0 }, ..];
 
-    public bool Has(BackupName changes) => _changes.ContainsKey(changes.Id);
+    public bool Contains(BackupName changes) => _changes.ContainsKey(changes.Id);
 
     /// <summary>Returns a copy of the history with the file added.</summary>
     public BackupHistory With(BackupName file) => new(Id, Fulls.Concat(Changes).Append(file));
@@ -50,9 +50,9 @@ internal sealed class BackupHistory
     }
 
     /// <summary>Returns the change files that are not on a side branch, oldest first.</summary>
-    public BackupName[] MainLine()
+    public BackupName[] MainChain()
     {
-        HashSet<BackupName> main = [.. Changes.Reverse().DistinctBy(file => _places[file.Id].Root).SelectMany(Ancestry)];
+        HashSet<BackupName> main = [.. Changes.Reverse().DistinctBy(file => _treePositions[file.Id].Root).SelectMany(Ancestry)];
         return [.. Changes.Where(main.Contains)];
     }
 
@@ -66,11 +66,11 @@ internal sealed class BackupHistory
     /// <summary>Returns each restorable change file, oldest first, with the oldest full backup that it can be restored from.</summary>
     public IEnumerable<(BackupName Changes, BackupName Full)> Restorable()
     {
-        Dictionary<long, BackupName> reached = [];
+        Dictionary<long, BackupName> baseBackups = [];
         foreach (BackupName file in Changes)
         {
-            if (((ParentOf(file) is { } parent ? reached.GetValueOrDefault(parent.Id) : null) ?? FullOf(file)) is { } full)
-                yield return (file, reached[file.Id] = full);
+            if (((ParentOf(file) is { } parent ? baseBackups.GetValueOrDefault(parent.Id) : null) ?? FullOf(file)) is { } full)
+                yield return (file, baseBackups[file.Id] = full);
         }
     }
 
@@ -78,24 +78,24 @@ internal sealed class BackupHistory
     public IEnumerable<BackupName> Orphans() =>
         Changes.Skip(1).Where(file => file.Parent != 0 && ParentOf(file) is null && FullOf(file) is null && Changes[0].Revision <= file.From);
 
-    private void Place()
+    private void ComputeTreePositions()
     {
         ILookup<BackupName?, BackupName> children = _changes.Values.ToLookup(ParentOf);
-        Stack<(BackupName File, BackupName Root, int Depth)> open = new(children[null].Select(static root => (root, root, 0)));
-        while (open.TryPop(out (BackupName File, BackupName Root, int Depth) next))
+        Stack<(BackupName File, BackupName Root, int Depth)> pending = new(children[null].Select(static root => (root, root, 0)));
+        while (pending.TryPop(out (BackupName File, BackupName Root, int Depth) next))
         {
-            _places[next.File.Id] = (next.Root, next.Depth);
+            _treePositions[next.File.Id] = (next.Root, next.Depth);
             foreach (BackupName child in children[next.File])
-                open.Push((child, next.Root, next.Depth + 1));
+                pending.Push((child, next.Root, next.Depth + 1));
         }
         // Files that no root reaches are part of a cycle, which only forged names can form. Ignore them.
-        foreach (long id in _changes.Keys.Except(_places.Keys).ToArray())
+        foreach (long id in _changes.Keys.Except(_treePositions.Keys).ToArray())
             _changes.Remove(id);
     }
 
-    private (long, long, DateTimeOffset, int, DateTimeOffset, long) Rank(BackupName file)
+    private (long, long, DateTimeOffset, int, DateTimeOffset, long) SortKey(BackupName file)
     {
-        (BackupName root, int depth) = file.IsFull ? (file, 0) : _places[file.Id];
+        (BackupName root, int depth) = file.IsFull ? (file, 0) : _treePositions[file.Id];
         return (file.Revision, root.From, root.Time, depth, file.Time, file.Id);
     }
 

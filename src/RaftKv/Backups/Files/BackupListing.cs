@@ -3,40 +3,41 @@ namespace RaftKv.Backups;
 /// <summary>The backup histories in a target, and which history replaces which. Replacement is determined without clocks.</summary>
 internal sealed class BackupListing
 {
-    private readonly HistoryReplacement[] _successions;
+    private readonly HistoryReplacement[] _replacements;
 
     public BackupListing(IReadOnlyList<string> names)
     {
-        _successions = [.. names.Select(HistoryReplacement.Parse).OfType<HistoryReplacement>()];
+        _replacements = [.. names.Select(HistoryReplacement.Parse).OfType<HistoryReplacement>()];
         Histories =
         [
             .. names.Select(BackupName.Parse).OfType<BackupName>().GroupBy(static file => file.History)
                 .Select(static files => new BackupHistory(files.Key, files)).Where(static history => history.Changes.Count > 0)
-                .OrderBy(history => Before(history.Id).Count).ThenBy(static history => history.Head.Time).ThenBy(static history => history.Id),
+                .OrderBy(history => WithPredecessors(history.Id).Count).ThenBy(static history => history.Head.Time)
+                .ThenBy(static history => history.Id),
         ];
     }
 
     /// <summary>The histories that have change files. Each comes after the histories that it replaces.</summary>
     public IReadOnlyList<BackupHistory> Histories { get; }
 
-    public BackupHistory Of(ulong id) => Histories.FirstOrDefault(history => history.Id == id) ?? new BackupHistory(id, []);
+    public BackupHistory GetHistory(ulong id) => Histories.FirstOrDefault(history => history.Id == id) ?? new BackupHistory(id, []);
 
     /// <summary>Whether another history has replaced the given one, and the given one has had no new file since.</summary>
     public bool IsReplaced(BackupHistory history) => history.Changes.Count > 0
-        && Array.Exists(_successions, claim => (claim.Predecessor, claim.Head) == (history.Id, history.Head.Id)
-            && Of(claim.History).Changes.Count > 0);
+        && Array.Exists(_replacements, marker => (marker.Predecessor, marker.Head) == (history.Id, history.Head.Id)
+            && GetHistory(marker.History).Changes.Count > 0);
 
     /// <summary>Returns a history and the histories that it replaces, newest first.</summary>
-    public IEnumerable<BackupHistory> Line(BackupHistory history) =>
-        Histories.Where(other => other != history && Before(history.Id).Contains(other.Id)).Reverse().Prepend(history);
+    public IEnumerable<BackupHistory> Lineage(BackupHistory history) =>
+        Histories.Where(other => other != history && WithPredecessors(history.Id).Contains(other.Id)).Reverse().Prepend(history);
 
     /// <summary>Returns the histories that replace a history, newest first.</summary>
     public BackupHistory[] Successors(BackupHistory history) =>
-        [.. Histories.Where(other => other != history && Before(other.Id).Contains(history.Id)).Reverse()];
+        [.. Histories.Where(other => other != history && WithPredecessors(other.Id).Contains(history.Id)).Reverse()];
 
     /// <summary>Returns the last revision that has the same meaning in a history and in all its successors.</summary>
     public long SharedRevision(BackupHistory history) =>
-        _successions.Where(claim => claim.Predecessor == history.Id).Min(static claim => (long?)claim.SharedRevision) ?? long.MaxValue;
+        _replacements.Where(marker => marker.Predecessor == history.Id).Min(static marker => (long?)marker.SharedRevision) ?? long.MaxValue;
 
     /// <summary>
     /// Returns the highest revision in any history with a common ancestor. Related IDs share a half: a restore keeps the upper 32 bits, and a copied
@@ -44,32 +45,32 @@ internal sealed class BackupListing
     /// </summary>
     public long NewestRevision(BackupHistory history) =>
         Closure(history.Id, id => Histories.Select(static other => other.Id).Where(other => other >> 32 == id >> 32 || (uint)other == (uint)id))
-            .Max(id => Of(id).Head.Revision);
+            .Max(id => GetHistory(id).Head.Revision);
 
     /// <summary>Returns the replacement markers that a new history must still write in order to replace its origin.</summary>
-    public IEnumerable<HistoryReplacement> Claims(ulong successor, ulong origin, long sharedRevision)
+    public IEnumerable<HistoryReplacement> MissingMarkers(ulong successor, ulong origin, long sharedRevision)
     {
-        HashSet<ulong> related = Closure(origin, id => _successions.Where(claim => claim.History == id || claim.Predecessor == id)
-            .SelectMany(static claim => (ulong[])[claim.History, claim.Predecessor]).Where(other => other != successor));
-        BackupHistory[] line = [.. Histories.Where(history => related.Contains(history.Id))];
+        HashSet<ulong> related = Closure(origin, id => _replacements.Where(marker => marker.History == id || marker.Predecessor == id)
+            .SelectMany(static marker => (ulong[])[marker.History, marker.Predecessor]).Where(other => other != successor));
+        BackupHistory[] lineage = [.. Histories.Where(history => related.Contains(history.Id))];
         // A restore from an earlier history also replaces the later related histories, unless more than one history may still be in use.
-        bool isOneLine = line.Count(history => !IsReplaced(history)) <= 1;
-        return line.Where(history => (isOneLine || history.Id == origin) && !Before(successor).Contains(history.Id))
+        bool isSingleLineage = lineage.Count(history => !IsReplaced(history)) <= 1;
+        return lineage.Where(history => (isSingleLineage || history.Id == origin) && !WithPredecessors(successor).Contains(history.Id))
             .Select(history => new HistoryReplacement(successor, history.Id, history.Head.Id, sharedRevision));
     }
 
     private static HashSet<ulong> Closure(ulong start, Func<ulong, IEnumerable<ulong>> next)
     {
         HashSet<ulong> reached = [start];
-        for (Queue<ulong> open = new(reached); open.TryDequeue(out ulong id);)
+        for (Queue<ulong> pending = new(reached); pending.TryDequeue(out ulong id);)
         {
             foreach (ulong other in next(id).Where(reached.Add))
-                open.Enqueue(other);
+                pending.Enqueue(other);
         }
         return reached;
     }
 
     // Returns the history and all its direct and indirect predecessors.
-    private HashSet<ulong> Before(ulong history) =>
-        Closure(history, id => _successions.Where(claim => claim.History == id).Select(static claim => claim.Predecessor));
+    private HashSet<ulong> WithPredecessors(ulong history) =>
+        Closure(history, id => _replacements.Where(marker => marker.History == id).Select(static marker => marker.Predecessor));
 }

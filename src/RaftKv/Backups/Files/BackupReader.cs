@@ -6,7 +6,7 @@ namespace RaftKv.Backups;
 /// <summary>Reads files from a backup target for a restore, and retries what fails. The methods block the calling thread.</summary>
 internal sealed class BackupReader
 {
-    /// <summary>How many files are read in parallel. Each holds <see cref="Download.AheadBytesMax"/> and the buffer of its stream.</summary>
+    /// <summary>How many files are read in parallel. Each holds <see cref="BackupDownload.AheadBytesMax"/> and the buffer of its stream.</summary>
     public const int FilesAheadMax = 32;
 
     private readonly IBackupTarget _target;
@@ -44,19 +44,19 @@ internal sealed class BackupReader
     public long LastKeyId { get; private set; }
 
     public static IBackupTarget TargetOf(string? folder, IBackupTarget? target) =>
-        target ?? (BucketUrl.Is(folder)
+        target ?? (BucketUrl.IsBucketUrl(folder)
             ? BucketUrl.Open(folder)
             : new FolderTarget(folder ?? throw new ArgumentException("Backups need a folder or a target.", nameof(folder))));
 
     /// <summary>Returns a reader that also has the given keys.</summary>
-    public BackupReader With(BackupKeys keys) => new(this, Keys.Union(keys));
+    public BackupReader WithKeys(BackupKeys keys) => new(this, Keys.Union(keys));
 
     public IReadOnlyList<string> List() => _retry.Run(ListOnce, static () => "Cannot list the backups", _cancellation);
 
     /// <summary>Copies any file as it is.</summary>
     public void Copy(string name, Stream destination)
     {
-        using Download download = new(_target, name, _retry, _cancellation);
+        using BackupDownload download = new(_target, name, _retry, _cancellation);
         foreach (ReadOnlyMemory<byte> piece in download.Pieces())
             destination.Write(piece.Span);
     }
@@ -64,30 +64,30 @@ internal sealed class BackupReader
     /// <inheritdoc cref="BackupFile.Read" path="/*[not(self::param)]"/>
     public IEnumerable<ReadOnlyMemory<byte>> Read(BackupName name)
     {
-        using Download download = new(_target, name, _retry, _cancellation);
-        foreach (ReadOnlyMemory<byte> piece in Verified(name, download))
+        using BackupDownload download = new(_target, name, _retry, _cancellation);
+        foreach (ReadOnlyMemory<byte> piece in ReadVerified(name, download))
             yield return piece;
     }
 
     /// <summary>Returns the files in order, and reads the following ones in parallel. Read each content before you request the next file.</summary>
     public IEnumerable<(BackupName Name, IEnumerable<ReadOnlyMemory<byte>> Content)> ReadAll(IReadOnlyList<BackupName> names)
     {
-        using CancellationTokenSource abandon = CancellationTokenSource.CreateLinkedTokenSource(_cancellation);
-        Queue<(Download Download, Task Ahead)> window = new();
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(_cancellation);
+        Queue<(BackupDownload Download, Task Ahead)> window = new();
         try
         {
-            for (int at = 0; at < names.Count; at++)
+            for (int index = 0; index < names.Count; index++)
             {
-                while (window.Count < Math.Min(FilesAheadMax, names.Count - at))
-                    window.Enqueue(Start(new Download(_target, names[at + window.Count], _retry, abandon.Token)));
-                yield return (names[at], Verified(names[at], window.Peek().Download));
+                while (window.Count < Math.Min(FilesAheadMax, names.Count - index))
+                    window.Enqueue(Start(new BackupDownload(_target, names[index + window.Count], _retry, cancellation.Token)));
+                yield return (names[index], ReadVerified(names[index], window.Peek().Download));
                 Close(window.Dequeue());
             }
         }
         finally
         {
-            abandon.Cancel();
-            while (window.TryDequeue(out (Download, Task) unread))
+            cancellation.Cancel();
+            while (window.TryDequeue(out (BackupDownload, Task) unread))
                 Close(unread);
         }
     }
@@ -101,20 +101,20 @@ internal sealed class BackupReader
         Scheduler.Of(time) is ThreadScheduler && target is not FolderTarget ? TimeProvider.System : null;
 
     // Does not wait for the thread, which may hang in the target.
-    private static void Close((Download Download, Task Ahead) file) =>
+    private static void Close((BackupDownload Download, Task Ahead) file) =>
         _ = file.Ahead.ContinueWith(_ => file.Download.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 
-    private IEnumerable<ReadOnlyMemory<byte>> Verified(BackupName name, Download download)
+    private IEnumerable<ReadOnlyMemory<byte>> ReadVerified(BackupName name, BackupDownload download)
     {
         using IEnumerator<ReadOnlyMemory<byte>> pieces = download.Pieces().GetEnumerator();
         using PieceStream file = new(pieces);
-        foreach (ReadOnlyMemory<byte> piece in BackupFile.Read(name, file, Keys, keyId => NoteKey(name, keyId)))
+        foreach (ReadOnlyMemory<byte> piece in BackupFile.Read(name, file, Keys, keyId => RecordKeyId(name, keyId)))
             yield return piece;
     }
 
     // Accepts unencrypted files, so that encryption can be enabled for existing backups. Warns about the first such file, because anyone who can
     // write to the target could forge one.
-    private void NoteKey(BackupName name, long keyId)
+    private void RecordKeyId(BackupName name, long keyId)
     {
         if (keyId == 0 && Keys.Current is not null && !_hasReadPlainFile)
             Reporter?.Warn($"{name} is not encrypted, so its authenticity cannot be verified with the encryption key.");
@@ -128,7 +128,7 @@ internal sealed class BackupReader
     }
 
     // Each download gets its own thread, because a target may block.
-    private (Download, Task) Start(Download download) => (download, _threads.Run(() =>
+    private (BackupDownload, Task) Start(BackupDownload download) => (download, _threads.Run(() =>
     {
         download.ReadAhead();
         return Task.CompletedTask;

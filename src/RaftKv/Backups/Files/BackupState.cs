@@ -61,9 +61,9 @@ internal sealed record BackupState
     public bool HasMixedKeys { get; init; }
 
     /// <summary>The newest full backup holds nothing that was deleted or overwritten before this revision.</summary>
-    public long Erased { get; init; }
+    public long ErasedRevision { get; init; }
 
-    /// <summary>The last <see cref="Generation"/> whose full backup is older than the erasure at <see cref="Erased"/>.</summary>
+    /// <summary>The last <see cref="Generation"/> whose full backup is older than the erasure at <see cref="ErasedRevision"/>.</summary>
     public long UnerasedGeneration { get; init; }
 
     /// <summary>Reads the state. An unreadable record is treated as empty, which starts a new history.</summary>
@@ -73,19 +73,19 @@ internal sealed record BackupState
     public static BackupState Decode(byte[] blob)
     {
         Records.StoreRecord record = StoredRecords.Read(RecordName, blob);
-        WireReader reader = new(record.Value);
-        bool isKnown = reader.Byte() == Format;
+        FieldReader reader = new(record.Value);
+        bool isKnownFormat = reader.Byte() == Format;
         BackupState state = new()
         {
             Version = record.Version,
             History = (ulong)reader.Fixed(),
-            Last = BackupName.Parse(Text(ref reader)),
-            Full = BackupName.Parse(Text(ref reader)),
+            Last = BackupName.Parse(ReadText(ref reader)),
+            Full = BackupName.Parse(ReadText(ref reader)),
             Digests = (reader.Fixed(), reader.Fixed()),
-            LastGood = Time(ref reader),
+            LastGood = ReadTime(ref reader),
             GoodRevision = reader.Varint(long.MaxValue),
-            Failure = Text(ref reader) is { Length: > 0 } failure ? failure : null,
-            FailedAt = Time(ref reader),
+            Failure = ReadText(ref reader) is { Length: > 0 } failure ? failure : null,
+            FailedAt = ReadTime(ref reader),
         };
         // Earlier builds ignore these fields, and drop them when they write the record.
         if (!reader.Complete)
@@ -102,11 +102,11 @@ internal sealed record BackupState
         if (!reader.Complete)
             state = state with { KeyId = reader.Fixed(), HasMixedKeys = reader.Byte() != 0 };
         if (!reader.Complete)
-            state = state with { Erased = reader.Varint(long.MaxValue), UnerasedGeneration = reader.Varint(BackupName.IdMask) };
-        return isKnown && !reader.Failed ? state : new BackupState { Version = record.Version };
+            state = state with { ErasedRevision = reader.Varint(long.MaxValue), UnerasedGeneration = reader.Varint(BackupName.IdMask) };
+        return isKnownFormat && !reader.Failed ? state : new BackupState { Version = record.Version };
     }
 
-    public ReadOnlyMemory<byte> Encode() => WireWriter.Write(writer =>
+    public ReadOnlyMemory<byte> Encode() => FieldWriter.Write(writer =>
     {
         writer.Byte(Format);
         writer.Fixed((long)History);
@@ -124,18 +124,18 @@ internal sealed record BackupState
         writer.Fixed((long)Origin);
         writer.Varint(SharedRevision);
         // Without encryption and erasure the bytes stay those of earlier builds, which may have to resume a restore that sends this record.
-        if (KeyId == 0 && !HasMixedKeys && Erased == 0)
+        if (KeyId == 0 && !HasMixedKeys && ErasedRevision == 0)
             return;
         writer.Fixed(KeyId);
         writer.Byte(HasMixedKeys ? (byte)1 : (byte)0);
-        if (Erased == 0)
+        if (ErasedRevision == 0)
             return;
-        writer.Varint(Erased);
+        writer.Varint(ErasedRevision);
         writer.Varint(UnerasedGeneration);
     });
 
-    private static string Text(ref WireReader reader) => Encoding.UTF8.GetString(reader.Bytes().Span);
+    private static string ReadText(ref FieldReader reader) => Encoding.UTF8.GetString(reader.Bytes().Span);
 
-    private static DateTimeOffset? Time(ref WireReader reader) =>
+    private static DateTimeOffset? ReadTime(ref FieldReader reader) =>
         reader.Varint(DateTimeOffset.MaxValue.UtcTicks) is not 0 and var ticks ? new DateTimeOffset(ticks, TimeSpan.Zero) : null;
 }

@@ -13,19 +13,19 @@ internal static class ChangeCompression
     public static IEnumerable<ReadOnlyMemory<byte>> Compress(IEnumerable<ReadOnlyMemory<byte>> content)
     {
         yield return Magic;
-        (BlockWriter blocks, ArrayBufferWriter<byte> waiting, long offset) = (new(), new(), 0);
+        (BlockWriter blocks, ArrayBufferWriter<byte> buffer, long offset) = (new(), new(), 0);
         foreach (ReadOnlyMemory<byte> piece in content)
         {
-            waiting.Write(piece.Span);
-            if (waiting.WrittenCount < BlockWriter.PlainBytesWanted)
+            buffer.Write(piece.Span);
+            if (buffer.WrittenCount < BlockWriter.TargetPlainBytes)
                 continue;
-            ReadOnlyMemory<byte> block = blocks.Write(waiting.WrittenSpan, offset);
+            ReadOnlyMemory<byte> block = blocks.Write(buffer.WrittenSpan, offset);
             offset += block.Length;
-            waiting.ResetWrittenCount();
+            buffer.ResetWrittenCount();
             yield return block;
         }
-        if (waiting.WrittenCount > 0)
-            yield return blocks.Write(waiting.WrittenSpan, offset);
+        if (buffer.WrittenCount > 0)
+            yield return blocks.Write(buffer.WrittenSpan, offset);
     }
 
     /// <summary>Returns the plain content in pieces. Each piece is valid until the next is requested.</summary>

@@ -10,34 +10,34 @@ internal static class ChangeEntries
     /// <exception cref="InvalidDataException">The content is truncated or damaged.</exception>
     public static IEnumerable<BackupEntry> Read(IEnumerable<ReadOnlyMemory<byte>> content)
     {
-        ArrayBufferWriter<byte> waiting = new();
+        ArrayBufferWriter<byte> buffer = new();
         foreach (ReadOnlyMemory<byte> piece in ChangeCompression.Decompress(content))
         {
-            waiting.Write(piece.Span);
-            ReadOnlyMemory<byte> rest = waiting.WrittenMemory;
-            while (BackupEntry.TryTake(ref rest, out BackupEntry entry))
+            buffer.Write(piece.Span);
+            ReadOnlyMemory<byte> rest = buffer.WrittenMemory;
+            while (BackupEntry.TryRead(ref rest, out BackupEntry entry))
                 yield return entry;
-            if (rest.Length == waiting.WrittenCount)
+            if (rest.Length == buffer.WrittenCount)
                 continue;
-            waiting.ResetWrittenCount();
-            waiting.Write(rest.Span);
+            buffer.ResetWrittenCount();
+            buffer.Write(rest.Span);
         }
-        if (waiting.WrittenCount > 0)
+        if (buffer.WrittenCount > 0)
             throw new InvalidDataException("it lacks its last entry");
     }
 
     /// <summary>
     /// Whether two change files have different writes in the revision range (after, last]. Returns false if a file is damaged or missing.
     /// </summary>
-    public static bool Conflict(IEnumerable<ReadOnlyMemory<byte>> left, IEnumerable<ReadOnlyMemory<byte>> right, long after, long last)
+    public static bool HaveConflict(IEnumerable<ReadOnlyMemory<byte>> left, IEnumerable<ReadOnlyMemory<byte>> right, long after, long last)
     {
         IEnumerable<BackupEntry> Versions(IEnumerable<ReadOnlyMemory<byte>> content) => Read(content)
             .TakeWhile(entry => entry.Kind == BackupEntryKind.Version && entry.Revision <= last).Where(entry => entry.Revision > after);
 
         try
         {
-            using IEnumerator<BackupEntry> others = Versions(right).GetEnumerator();
-            return Versions(left).Any(version => !others.MoveNext() || !AreSame(version, others.Current)) || others.MoveNext();
+            using IEnumerator<BackupEntry> rightVersions = Versions(right).GetEnumerator();
+            return Versions(left).Any(version => !rightVersions.MoveNext() || !AreSame(version, rightVersions.Current)) || rightVersions.MoveNext();
         }
         catch (Exception e) when (e is InvalidDataException or FileNotFoundException)
         {

@@ -6,7 +6,7 @@ namespace RaftKv.Backups;
 internal sealed class FolderTarget(string folder) : IBackupTarget
 {
     /// <summary>The suffix of a file that is still being written.</summary>
-    public const string Partial = ".partial";
+    public const string PartialSuffix = ".partial";
 
     private const int PieceBytes = 256 * 1024;
 
@@ -21,15 +21,15 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
         string path = Path.Combine(_folder, name);
         try
         {
-            PrivateFiles.Create(path + Partial).Dispose();
+            PrivateFiles.Create(path + PartialSuffix).Dispose();
             using (IStorageDirectory directory = OsDirectory.Open(_folder))
-            using (IStorageFile file = directory.Open(name + Partial))
+            using (IStorageFile file = directory.Open(name + PartialSuffix))
                 Copy(content, file);
-            PrivateFiles.Move(path + Partial, path);
+            PrivateFiles.Move(path + PartialSuffix, path);
         }
         finally
         {
-            BusyFiles.Delete(path + Partial);
+            BusyFiles.Delete(path + PartialSuffix);
         }
         return Task.CompletedTask;
     }

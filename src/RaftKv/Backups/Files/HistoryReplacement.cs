@@ -11,17 +11,18 @@ namespace RaftKv.Backups;
 /// <param name="SharedRevision">Revisions above this one may mean different writes in the two histories.</param>
 internal sealed record HistoryReplacement(ulong History, ulong Predecessor, long Head, long SharedRevision)
 {
-    private static readonly CultureInfo Plain = CultureInfo.InvariantCulture;
+    private static readonly CultureInfo Culture = CultureInfo.InvariantCulture;
 
     /// <summary>Returns null if the name is not that of a replacement marker.</summary>
-    public static HistoryReplacement? Parse(string name) => name.Split('-', '.') is [var own, var other, var file, var revision, "follows"]
-        && ulong.TryParse(own, NumberStyles.AllowHexSpecifier, Plain, out ulong history)
-        && ulong.TryParse(other, NumberStyles.AllowHexSpecifier, Plain, out ulong predecessor)
-        && long.TryParse(file, NumberStyles.AllowHexSpecifier, Plain, out long head)
-        && long.TryParse(revision, NumberStyles.None, Plain, out long shared)
-        && new HistoryReplacement(history, predecessor, head, shared) is var read && read.ToString() == name
-            ? read
+    public static HistoryReplacement? Parse(string name) =>
+        name.Split('-', '.') is [var historyText, var predecessorText, var file, var revision, "follows"]
+        && ulong.TryParse(historyText, NumberStyles.AllowHexSpecifier, Culture, out ulong history)
+        && ulong.TryParse(predecessorText, NumberStyles.AllowHexSpecifier, Culture, out ulong predecessor)
+        && long.TryParse(file, NumberStyles.AllowHexSpecifier, Culture, out long head)
+        && long.TryParse(revision, NumberStyles.None, Culture, out long shared)
+        && new HistoryReplacement(history, predecessor, head, shared) is var parsed && parsed.ToString() == name
+            ? parsed
             : null;
 
-    public override string ToString() => string.Create(Plain, $"{History:x16}-{Predecessor:x16}-{Head:x12}-{SharedRevision}.follows");
+    public override string ToString() => string.Create(Culture, $"{History:x16}-{Predecessor:x16}-{Head:x12}-{SharedRevision}.follows");
 }

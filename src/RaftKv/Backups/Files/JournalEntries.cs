@@ -15,10 +15,10 @@ internal static class JournalEntries
     public static IEnumerable<ReadOnlyMemory<byte>> Write(IEnumerable<TableChange> changes)
     {
         BackupEntryWriter entries = new();
-        entries.Record(Name, default);
+        entries.WriteRecord(Name, default);
         foreach (TableChange change in changes)
         {
-            entries.Record(Name, WireWriter.Write(writer =>
+            entries.WriteRecord(Name, FieldWriter.Write(writer =>
             {
                 writer.Byte((byte)change.Kind);
                 writer.Varint(change.Revision);
@@ -37,7 +37,7 @@ internal static class JournalEntries
     {
         if (entry.Value.IsEmpty)
             return null;
-        WireReader reader = new(entry.Value);
+        FieldReader reader = new(entry.Value);
         TableChange change = new((TableChangeKind)reader.Byte(), reader.Varint(long.MaxValue))
         {
             Name = reader.Bytes().ToArray(), Value = reader.Bytes().ToArray(), Lease = reader.Lease(), TimeToLive = reader.Varint(long.MaxValue),

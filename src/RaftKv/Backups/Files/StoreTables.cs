@@ -19,40 +19,40 @@ internal static class StoreTables
     private const long StepMillisMax = 3_600_000;
 
     /// <summary>Lists a page of blobs from one read view.</summary>
-    public delegate IReadOnlyList<NamedBlob> Lister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count);
+    public delegate IReadOnlyList<NamedBlob> BlobLister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count);
 
-    public static Lister Of(MvccReadTransaction view) => (prefix, after, count) => view.ListBlobs(prefix.Span, after.Span, count);
+    public static BlobLister ListerFor(MvccReadTransaction view) => (prefix, after, count) => view.ListBlobs(prefix.Span, after.Span, count);
 
-    public static Lister Of(MvccWriteTransaction batch) => (prefix, after, count) => batch.ListBlobs(prefix.Span, after.Span, count);
+    public static BlobLister ListerFor(MvccWriteTransaction batch) => (prefix, after, count) => batch.ListBlobs(prefix.Span, after.Span, count);
 
     /// <summary>Encodes all leases.</summary>
     /// <param name="list">Lists the blobs.</param>
     /// <param name="clock">The cluster's clock. Null omits the remaining times, which builds before machine format 6 cannot read.</param>
-    public static IEnumerable<ReadOnlyMemory<byte>> Leases(Lister list, ClockTime? clock) =>
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeLeases(BlobLister list, ClockTime? clock) =>
         Entries(BackupEntryKind.Leases, Pages(list, BlobNames.Leases, PageLeases), (entries, blob) =>
         {
-            (long id, LeaseRecord lease) = (BlobNames.LeaseOf(blob.Name.Span), LeaseRecord.Decode(blob.Value));
-            entries.Lease(id, lease.TimeToLive, clock is { } now ? RoundedRemaining(lease, now.For(id)) : null);
+            (long id, LeaseRecord lease) = (BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value));
+            entries.WriteLease(id, lease.TimeToLive, clock is { } now ? RoundedRemaining(lease, now.ForLease(id)) : null);
         });
 
     /// <summary>Encodes the leases that ended after a log entry. The lease table must follow, because it replaces them in a whole file.</summary>
-    public static ReadOnlyMemory<byte> LeasesEndedAfter(Lister list, long index)
+    public static ReadOnlyMemory<byte> LeasesEndedAfter(BlobLister list, long index)
     {
         BackupEntryWriter entries = new();
         foreach (NamedBlob blob in Pages(list, BlobNames.EndedLeaseSlots, PageLeases).SelectMany(static page => page))
         {
             if (EndedLeases.Decode(blob.Value) is var lease && lease.Index > index)
-                entries.Lease(lease.Id, lease.TimeToLive);
+                entries.WriteLease(lease.Id, lease.TimeToLive);
         }
         return entries.Written;
     }
 
     /// <summary>Encodes all records except <see cref="BackupState"/>, which changes with every backup.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> Records(Lister list) =>
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeRecords(BlobLister list) =>
         Entries(BackupEntryKind.Records, Pages(list, BlobNames.Record([]), PageRecords), static (entries, record) =>
         {
             if (!record.Name.Span.SequenceEqual(BackupState.Blob.Span))
-                entries.Record(BlobNames.RecordOf(record.Name.Span).ToArray(), StoredRecords.Read("", record.Value).Value);
+                entries.WriteRecord(BlobNames.ParseRecordName(record.Name.Span).ToArray(), StoredRecords.Read("", record.Value).Value);
         });
 
     public static void PutLease(MvccWriteTransaction batch, long id, long timeToLive, long? remaining = null) =>
@@ -61,8 +61,8 @@ internal static class StoreTables
     /// <summary>Gives every lease its full time to live.</summary>
     public static void RenewLeases(MvccWriteTransaction batch)
     {
-        foreach (NamedBlob blob in Pages(Of(batch), BlobNames.Leases, PageLeases).SelectMany(static page => page))
-            PutLease(batch, BlobNames.LeaseOf(blob.Name.Span), LeaseRecord.Decode(blob.Value).TimeToLive);
+        foreach (NamedBlob blob in Pages(ListerFor(batch), BlobNames.Leases, PageLeases).SelectMany(static page => page))
+            PutLease(batch, BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value).TimeToLive);
     }
 
     public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
@@ -86,7 +86,7 @@ internal static class StoreTables
         return BinaryPrimitives.ReadInt64LittleEndian(hash.GetHashAndReset());
     }
 
-    public static IEnumerable<IReadOnlyList<NamedBlob>> Pages(Lister list, ReadOnlyMemory<byte> prefix, int count)
+    public static IEnumerable<IReadOnlyList<NamedBlob>> Pages(BlobLister list, ReadOnlyMemory<byte> prefix, int count)
     {
         for (ReadOnlyMemory<byte> after = default; list(prefix, after, count) is [_, ..] page; after = page[^1].Name)
             yield return page;
@@ -104,7 +104,7 @@ internal static class StoreTables
         BackupEntryKind kind, IEnumerable<IReadOnlyList<NamedBlob>> pages, Action<BackupEntryWriter, NamedBlob> write)
     {
         BackupEntryWriter entries = new();
-        entries.Mark(kind);
+        entries.WriteMarker(kind);
         foreach (IReadOnlyList<NamedBlob> page in pages)
         {
             foreach (NamedBlob blob in page)

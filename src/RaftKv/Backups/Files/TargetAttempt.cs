@@ -13,7 +13,7 @@ internal sealed class TargetAttempt : IDisposable
     private readonly bool _hasTimeout;
     private readonly CancellationToken _cancellation;
     private readonly CancellationTokenSource _deadline;
-    private readonly CancellationTokenSource _either;
+    private readonly CancellationTokenSource _linkedSource;
     private Task _call = Task.CompletedTask;
     private Stream? _file;
     private bool _isWaiting;
@@ -24,13 +24,13 @@ internal sealed class TargetAttempt : IDisposable
     {
         (_hasTimeout, _cancellation) = (clock is not null, cancellationToken);
         _deadline = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock ?? TimeProvider.System);
-        _either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline.Token);
+        _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline.Token);
     }
 
-    public IReadOnlyList<string> List(IBackupTarget target) => Call(() => target.ListAsync(_either.Token).GetAwaiter().GetResult());
+    public IReadOnlyList<string> List(IBackupTarget target) => Call(() => target.ListAsync(_linkedSource.Token).GetAwaiter().GetResult());
 
     /// <summary>Opens a file, which this attempt owns.</summary>
-    public Stream Open(IBackupTarget target, string name) => Call(() => _file = target.OpenAsync(name, _either.Token).GetAwaiter().GetResult());
+    public Stream Open(IBackupTarget target, string name) => Call(() => _file = target.OpenAsync(name, _linkedSource.Token).GetAwaiter().GetResult());
 
     /// <summary>Runs a call that may block. If this method throws, the call may still be running.</summary>
     public T Call<T>(Func<T> call)
@@ -49,11 +49,11 @@ internal sealed class TargetAttempt : IDisposable
                 result = call();
                 return Task.CompletedTask;
             });
-            ThreadScheduler.Instance.Block(_call, _either.Token);
+            ThreadScheduler.Instance.Block(_call, _linkedSource.Token);
             _call.GetAwaiter().GetResult();
             return result;
         }
-        catch (Exception) when (_either.IsCancellationRequested)
+        catch (Exception) when (_linkedSource.IsCancellationRequested)
         {
             _cancellation.ThrowIfCancellationRequested();
             throw new IOException($"The backup target made no progress for {BucketRequest.IdleTimeMax.TotalSeconds} s.");
@@ -78,7 +78,7 @@ internal sealed class TargetAttempt : IDisposable
         // The failure of an abandoned call was already reported as a timeout or a cancellation.
         _ = _call.Exception;
         _file?.Dispose();
-        _either.Dispose();
+        _linkedSource.Dispose();
         _deadline.Dispose();
     }
 

@@ -33,7 +33,7 @@ internal sealed class TargetRetry(DedicatedThreads threads, RestoreReporter? rep
             {
                 reporter?.Retry($"{describe()}: {e.Message.TrimEnd('.')}. The request is retried for up to {TimeMax.TotalMinutes} minutes.");
             }
-            threads.Rest(backoff.Next(), cancellationToken);
+            threads.Sleep(backoff.Next(), cancellationToken);
         }
     }
 

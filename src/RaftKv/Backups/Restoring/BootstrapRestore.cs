@@ -28,7 +28,7 @@ internal sealed class BootstrapRestore(
     // Room for the command's source, offset and length fields.
     private const int CommandOverhead = 256;
 
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverhead);
     private readonly DedicatedThreads _threads = new(node.Time);
@@ -56,7 +56,7 @@ internal sealed class BootstrapRestore(
             progress = LoadProgress.Decode(view.GetBlob(BlobNames.Load.Span));
             if (progress is not null && progress.Revision != view.Revision)
             {
-                throw BackupCatalog.Refusal(
+                throw BackupCatalog.RestoreError(
                     "A member without the setting Restore has written during the restore. "
                     + "Set it on all members, and restart them with empty directories.");
             }
@@ -71,7 +71,7 @@ internal sealed class BootstrapRestore(
     private async Task RunAsync()
     {
         BackgroundTrace.Suppress();
-        Tell("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
+        LogStep("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
         try
         {
             while (IsPending(out _))
@@ -79,8 +79,8 @@ internal sealed class BootstrapRestore(
                 if (node.Status.StopReason is { } stopped)
                     throw stopped;
                 if (node.Status.Raft.Role == Role.Leader)
-                    await LeadAsync().InPlace();
-                await _threads.Pause(Pause, cancellationToken);
+                    await RestoreAsLeaderAsync().InPlace();
+                await _threads.Pause(PollInterval, cancellationToken);
             }
         }
         finally
@@ -91,7 +91,7 @@ internal sealed class BootstrapRestore(
         }
     }
 
-    private async Task LeadAsync()
+    private async Task RestoreAsLeaderAsync()
     {
         try
         {
@@ -99,42 +99,45 @@ internal sealed class BootstrapRestore(
             if (!IsPending(out LoadProgress? progress))
                 return;
             if (options.Restore is not { } restore)
-                throw BackupCatalog.Refusal(
+            {
+                throw BackupCatalog.RestoreError(
                     "The cluster is only partially restored. Set Restore to its previous value, or restart all members with empty directories.");
+            }
             if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
                 await RestoreAsync(restore, progress is null ? null : RestorePosition.Decode(progress)).InPlace();
             else if (!options.ActivatesFormats)
-                throw BackupCatalog.Refusal("Restore needs the newest format: bootstrap the cluster with ActivatesFormats enabled.");
+                throw BackupCatalog.RestoreError("Restore needs the newest format: bootstrap the cluster with ActivatesFormats enabled.");
         }
-        catch (RaftKvException passing) when (passing.Error != RaftKvError.Storage)
+        catch (RaftKvException transient) when (transient.Error != RaftKvError.Storage)
         {
             // The error is transient. The next leader resumes from the last applied piece.
         }
         catch (Exception e) when (e is not (RaftKvException or OperationCanceledException))
         {
             // The target may be application code, so it can throw any exception.
-            throw BackupCatalog.Refusal($"The backup cannot be restored: {e.Message}", e);
+            throw BackupCatalog.RestoreError($"The backup cannot be restored: {e.Message}", e);
         }
     }
 
     private async Task RestoreAsync(RestoreOptions restore, RestorePosition? resumeAt)
     {
-        RestoreReporter reporter = new(_threads.Scheduler, Tell, Warn);
-        BackupReader place = new(BackupReader.TargetOf(restore.Folder, restore.Target), node.Time, reporter, cancellationToken)
+        RestoreReporter reporter = new(_threads.Scheduler, LogStep, Warn);
+        BackupReader reader = new(BackupReader.TargetOf(restore.Folder, restore.Target), node.Time, reporter, cancellationToken)
         {
             Keys = restore.ReadKeys().Union(options.ReadBackupKeys()),
         };
-        BackupCatalog catalog = new(place);
+        BackupCatalog catalog = new(reader);
         RestorePlan plan = resumeAt is null
             ? catalog.Choose(restore, options.TimeProvider.GetUtcNow())
             : catalog.Resume(resumeAt.LastFile, resumeAt.Revision, resumeAt.NewestRevision);
         if (plan.Warning is { } warning)
             Warn(warning);
-        Tell($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {place}");
+        LogStep($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {reader}");
         StoreMemory memory = options.DivideMemory();
         // Every attempt builds this store again, and the log makes its content durable.
         using UnflushedDirectory scratch = new(machine.Directory.OpenDirectory(ScratchFolder));
-        using MvccStore store = new StateBuilder(place, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratch, false);
+        using MvccStore store = new RestoredStoreBuilder(
+            reader, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratch, false);
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
             RestoredState.Finish(batch);
@@ -143,11 +146,11 @@ internal sealed class BootstrapRestore(
         }
         // A resumed restore must send the same bytes, even if the format was raised meanwhile.
         RestorePosition start = resumeAt
-            ?? new(plan.Last, plan.Revision, plan.Newest, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth, Offset: 0);
+            ?? new(plan.Last, plan.Revision, plan.NewestRevision, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth, Offset: 0);
         using MvccReadTransaction view = store.BeginRead();
-        long revision = plan.Newest + StoreRecovery.RevisionBump;
+        long revision = plan.NewestRevision + StoreRecovery.RevisionBump;
         await SendAsync(Split(Encode(view, revision, start.HasLeaseTimes, memory.AnswerBytes), start, reporter)).InPlace();
-        Tell($"has restored the backup; the cluster begins at revision {revision}");
+        LogStep($"has restored the backup; the cluster begins at revision {revision}");
     }
 
     private async Task SendAsync(IEnumerable<Piece> pieces)
@@ -155,11 +158,11 @@ internal sealed class BootstrapRestore(
         Queue<(Piece, Task)> inFlight = new();
         foreach (Piece piece in pieces)
         {
-            await ConfirmAsync(inFlight, left: PiecesInFlightMax - 1).InPlace();
+            await ConfirmAsync(inFlight, inFlightMax: PiecesInFlightMax - 1).InPlace();
             if (!IsApplied(piece, out _))
                 inFlight.Enqueue((piece, TryProposeAsync(piece)));
         }
-        await ConfirmAsync(inFlight, left: 0).InPlace();
+        await ConfirmAsync(inFlight, inFlightMax: 0).InPlace();
     }
 
     // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset. Each chunk is valid until the next.
@@ -171,19 +174,20 @@ internal sealed class BootstrapRestore(
         while (versions.TryCopyNext(out StoredVersion version))
         {
             if (!version.IsDeletion)
-                entries.Version(version);
+                entries.WriteVersion(version);
             if (entries.Written.Length < _pieceBytes / 8 * 7)
                 continue;
             yield return entries.Written;
             entries.Clear();
         }
-        entries.Record(KeyRange.Bytes(BackupState.RecordName), BackupState.Read(view).Encode());
+        entries.WriteRecord(KeyRange.Bytes(BackupState.RecordName), BackupState.Read(view).Encode());
         yield return entries.Written;
         ClockTime? clock = hasLeaseTimes ? ClockRecord.Read(view).Reading.Time : null;
-        foreach (ReadOnlyMemory<byte> table in StoreTables.Leases(StoreTables.Of(view), clock).Concat(StoreTables.Records(StoreTables.Of(view))))
+        foreach (ReadOnlyMemory<byte> table in StoreTables.EncodeLeases(StoreTables.ListerFor(view), clock).Concat(
+            StoreTables.EncodeRecords(StoreTables.ListerFor(view))))
             yield return table;
         entries.Clear();
-        entries.End(revision);
+        entries.WriteEnd(revision);
         yield return entries.Written;
     }
 
@@ -217,23 +221,23 @@ internal sealed class BootstrapRestore(
     }
 
     // The store rejects all pieces after a missing one. So after a retry, confirm every piece in flight before sending another.
-    private async Task ConfirmAsync(Queue<(Piece, Task)> inFlight, int left)
+    private async Task ConfirmAsync(Queue<(Piece, Task)> inFlight, int inFlightMax)
     {
-        while (inFlight.Count > left)
+        while (inFlight.Count > inFlightMax)
         {
             (Piece piece, Task proposal) = inFlight.Dequeue();
             await _threads.Wait(proposal);
-            if (IsPast(piece))
+            if (CheckApplied(piece))
                 continue;
             await RetryAsync(piece).InPlace();
-            left = 0;
+            inFlightMax = 0;
         }
     }
 
     // A member that has lost leadership keeps proposing through the new leader, which is faster than having that leader rebuild the state.
     private async Task RetryAsync(Piece piece)
     {
-        while (!IsPast(piece))
+        while (!CheckApplied(piece))
         {
             try
             {
@@ -241,15 +245,15 @@ internal sealed class BootstrapRestore(
             }
             catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
             {
-                throw BackupCatalog.Refusal($"The backup cannot be restored: {full.Message}", full);
+                throw BackupCatalog.RestoreError($"The backup cannot be restored: {full.Message}", full);
             }
             catch (RaftKvException) when (node.Status.StopReason is null)
             {
-                await _threads.Pause(Pause, cancellationToken);
+                await _threads.Pause(PollInterval, cancellationToken);
                 continue;
             }
-            if (!IsPast(piece))
-                throw BackupCatalog.Refusal($"The store rejected the backup data at offset {piece.Offset}.");
+            if (!CheckApplied(piece))
+                throw BackupCatalog.RestoreError($"The store rejected the backup data at offset {piece.Offset}.");
         }
     }
 
@@ -257,7 +261,7 @@ internal sealed class BootstrapRestore(
         || (progress?.Offset >= piece.Offset + piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
 
     // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.
-    private bool IsPast(Piece piece)
+    private bool CheckApplied(Piece piece)
     {
         if (IsApplied(piece, out LoadProgress? progress))
             return true;
@@ -266,7 +270,7 @@ internal sealed class BootstrapRestore(
         throw new RaftKvException("Another leader has taken over the restore.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
     }
 
-    private void Tell(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);
+    private void LogStep(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);
 
     private void Warn(string warning) => BackupLog.RestoreWarning(StoreLog.Of(options), node.Status.NodeId, warning);
 

@@ -24,7 +24,7 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
     /// <exception cref="InvalidDataException">The file is truncated or damaged.</exception>
     public void Apply(BackupName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
-        PartialFile? partial = file.Revision <= revision ? null : new PartialFile(file, revision, Math.Max(file.From, _fullRevision));
+        PartialFileReplay? partial = file.Revision <= revision ? null : new PartialFileReplay(file, revision, Math.Max(file.From, _fullRevision));
         bool hasEnded = false;
         foreach (BackupEntry entry in ChangeEntries.Read(content))
         {
@@ -32,9 +32,9 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
             if (entry.Kind == BackupEntryKind.Version && entry.Revision > _fullRevision && entry.Revision <= revision)
                 Load(entry);
             if (partial is null)
-                TakeTable(entry);
+                ApplyTableEntry(entry);
             else
-                partial.Take(_batch, entry);
+                partial.ProcessEntry(_batch, entry);
             if ((_batchBytes += entry.Key.Length + entry.Value.Length + 64) > BatchBytesMax)
                 Commit();
         }
@@ -67,7 +67,7 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
     }
 
     // Journal entries are loaded as ordinary records here. The record table that follows them clears them.
-    private void TakeTable(in BackupEntry entry)
+    private void ApplyTableEntry(in BackupEntry entry)
     {
         if (entry.Kind == BackupEntryKind.Leases)
             StoreTables.Clear(_batch, BlobNames.Leases);

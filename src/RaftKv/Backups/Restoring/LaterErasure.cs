@@ -8,8 +8,8 @@ internal static class LaterErasure
     /// <summary>Returns a warning, or null if the backups show no erasure after the restored revision.</summary>
     public static string? Describe(BackupReader reader, RestorePlan plan)
     {
-        string? unknown = null;
-        foreach (BackupHistory history in plan.Later.Append(plan.History))
+        string? unreadableWarning = null;
+        foreach (BackupHistory history in plan.Successors.Append(plan.History))
         {
             foreach (BackupName full in history.Fulls.Where(full => full.Revision > plan.Revision).Reverse())
             {
@@ -23,11 +23,11 @@ internal static class LaterErasure
                 catch (Exception failure) when (failure is not OperationCanceledException)
                 {
                     // The restore does not need this file, and its damage may be the reason for choosing an earlier revision.
-                    unknown ??= $"The later backup {full} cannot be read, so it is unknown whether this restore brings erased data back: "
+                    unreadableWarning ??= $"The later backup {full} cannot be read, so it is unknown whether this restore brings erased data back: "
                         + $"{failure.Message.TrimEnd('.')}.";
                 }
             }
         }
-        return unknown;
+        return unreadableWarning;
     }
 }

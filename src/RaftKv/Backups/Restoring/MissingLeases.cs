@@ -9,24 +9,24 @@ namespace RaftKv.Backups;
 internal sealed class MissingLeases
 {
     // The default time to live of a lock.
-    private const long HoldMillis = 10_000;
-    private const int NamedMax = 100;
+    private const long LockLeaseMillis = 10_000;
+    private const int ListedIdsMax = 100;
 
     private readonly SortedSet<long> _missing = [];
-    private readonly HashSet<long> _ofContenders = [];
+    private readonly HashSet<long> _contenderLeases = [];
 
     /// <summary>Notes the lease of a key version that was just loaded.</summary>
-    public void NoteVersion(MvccWriteTransaction batch, in BackupEntry version)
+    public void RecordVersion(MvccWriteTransaction batch, in BackupEntry version)
     {
         if (batch.GetBlob(BlobNames.Lease(version.Lease)) is not null)
             return;
         _missing.Add(version.Lease);
-        if (ContenderKey.Is(version.Key.Span, version.Lease))
-            _ofContenders.Add(version.Lease);
+        if (ContenderKey.Matches(version.Key.Span, version.Lease))
+            _contenderLeases.Add(version.Lease);
     }
 
     /// <summary>Uses a time to live from a file without a journal. If an ID was granted several times, the longest time applies.</summary>
-    public void NoteLease(MvccWriteTransaction batch, long id, long timeToLive)
+    public void RecordLease(MvccWriteTransaction batch, long id, long timeToLive)
     {
         if (batch.GetBlob(BlobNames.Lease(id)) is { } blob ? LeaseRecord.Decode(blob).TimeToLive < timeToLive : _missing.Contains(id))
             StoreTables.PutLease(batch, id, timeToLive);
@@ -35,26 +35,28 @@ internal sealed class MissingLeases
     /// <summary>Keeps the keys of the leases whose time to live is still unknown. Returns a warning if there are any.</summary>
     public string? Complete(MvccWriteTransaction batch)
     {
-        List<long> kept = [];
+        List<long> nonExpiring = [];
         foreach (long id in _missing.Where(id => batch.GetBlob(BlobNames.Lease(id)) is null))
         {
             if (batch.KeysOfLease(id, default, bytesMax: 1).Count == 0)
                 continue;
             // A hold must expire, because its holder belongs to the old cluster and will never release it.
-            bool isHold = IsHold(batch, id);
-            StoreTables.PutLease(batch, id, isHold ? HoldMillis : (long)RequestRules.TimeToLiveMax.TotalMilliseconds);
-            if (!isHold)
-                kept.Add(id);
+            bool isLockLease = IsLockOrClaimLease(batch, id);
+            StoreTables.PutLease(batch, id, isLockLease ? LockLeaseMillis : (long)RequestRules.TimeToLiveMax.TotalMilliseconds);
+            if (!isLockLease)
+                nonExpiring.Add(id);
         }
-        return kept.Count == 0
+        return nonExpiring.Count == 0
             ? null
-            : $"The backup lacks the time to live of {kept.Count} of the leases, so their keys were restored and will not expire. Put those keys "
-                + "again with a time to live, or revoke the leases. They have the maximum time to live, and these hexadecimal IDs: "
-                + $"{string.Join(", ", kept.Take(NamedMax).Select(static id => $"{id:x}"))}{(kept.Count > NamedMax ? " and others" : "")}.";
+            : $"The backup lacks the time to live of {nonExpiring.Count} of the leases, so their keys were restored and will not expire. "
+                + "Put those keys again with a time to live, or revoke the leases. They have the maximum time to live, and these hexadecimal IDs: "
+                + $"{string.Join(", ", nonExpiring.Take(ListedIdsMax).Select(static id => $"{id:x}"))}"
+                + $"{(nonExpiring.Count > ListedIdsMax ? " and others" : "")}.";
     }
 
     // In earlier releases, the claim of a queue item is an empty key, which inherits the lease of its consumer's key in the wait queue.
-    private bool IsHold(MvccWriteTransaction batch, long id) => batch.KeysOfLease(id, default, int.MaxValue).All(key => ContenderKey.Is(key.Span, id)
+    private bool IsLockOrClaimLease(MvccWriteTransaction batch, long id) => batch.KeysOfLease(id, default, int.MaxValue).All(
+        key => ContenderKey.Matches(key.Span, id)
         || (batch.Get(key.Span) is { Value: var value }
-            && (QueueHolds.Includes(key.Span, value.Span) || (value.IsEmpty && _ofContenders.Contains(id)))));
+            && (QueueConsumerKeys.Includes(key.Span, value.Span) || (value.IsEmpty && _contenderLeases.Contains(id)))));
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Backups;
 internal static class PointInTimeSearch
 {
     // How far the restoring machine's clock may lag behind the members' clocks.
-    private static readonly TimeSpan Slack = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ClockTolerance = TimeSpan.FromMinutes(1);
 
     /// <param name="files">The change files, oldest first.</param>
     /// <param name="time">The requested time.</param>
@@ -15,20 +15,20 @@ internal static class PointInTimeSearch
     /// <exception cref="RaftKvException">The timestamps near the requested time contradict the order of the files.</exception>
     public static BackupName? Choose(BackupName[] files, DateTimeOffset time, DateTimeOffset now)
     {
-        bool IsAhead(BackupName file) => file.Time > now + Slack && time <= now + Slack;
+        bool IsInFuture(BackupName file) => file.Time > now + ClockTolerance && time <= now + ClockTolerance;
 
-        int at = Array.FindLastIndex(files, file => file.Time <= time);
-        if (at >= 0 && Array.Find(files[..at], file => file.Time - files[at].Time > BackupName.SkewMax && !IsAhead(file)) is { } earlier)
-            throw Doubt(time, earlier, files[at]);
-        if (at + 1 < files.Length && files[at + 1] is var next
-            && (IsAhead(next) || Array.Exists(files[(at + 1)..], file => next.Time - file.Time > BackupName.SkewMax)))
+        int index = Array.FindLastIndex(files, file => file.Time <= time);
+        if (index >= 0 && Array.Find(files[..index], file => file.Time - files[index].Time > BackupName.SkewMax && !IsInFuture(file)) is { } earlier)
+            throw AmbiguousTimeError(time, earlier, files[index]);
+        if (index + 1 < files.Length && files[index + 1] is var next
+            && (IsInFuture(next) || Array.Exists(files[(index + 1)..], file => next.Time - file.Time > BackupName.SkewMax)))
         {
-            throw Doubt(time, files[Math.Max(0, at)], next);
+            throw AmbiguousTimeError(time, files[Math.Max(0, index)], next);
         }
-        return at < 0 ? null : files[at];
+        return index < 0 ? null : files[index];
     }
 
-    private static RaftKvException Doubt(DateTimeOffset time, BackupName first, BackupName second) => BackupCatalog.Refusal(
+    private static RaftKvException AmbiguousTimeError(DateTimeOffset time, BackupName first, BackupName second) => BackupCatalog.RestoreError(
         $"The state of {BackupName.Describe(time)} is ambiguous, because a member's clock was wrong: revision {first.Revision} is dated "
         + $"{BackupName.Describe(first.Time)} and revision {second.Revision} is dated {BackupName.Describe(second.Time)}. "
         + "Restore a revision instead of a time.");

@@ -4,14 +4,14 @@ namespace RaftKv.Backups;
 /// <param name="History">The backup history that contains the files.</param>
 /// <param name="Last">The change file that contains the requested state.</param>
 /// <param name="Revision">The revision to restore: the file's last revision, or one within the file.</param>
-/// <param name="Newest">The highest known revision of the cluster, or of any cluster restored from it.</param>
-internal sealed record RestorePlan(BackupHistory History, BackupName Last, long Revision, long Newest)
+/// <param name="NewestRevision">The highest known revision of the cluster, or of any cluster restored from it.</param>
+internal sealed record RestorePlan(BackupHistory History, BackupName Last, long Revision, long NewestRevision)
 {
     /// <summary>The histories that <see cref="History"/> replaces, newest first.</summary>
-    public IReadOnlyList<BackupHistory> Earlier { get; init; } = [];
+    public IReadOnlyList<BackupHistory> Predecessors { get; init; } = [];
 
     /// <summary>The histories that replace <see cref="History"/>, newest first.</summary>
-    public IReadOnlyList<BackupHistory> Later { get; init; } = [];
+    public IReadOnlyList<BackupHistory> Successors { get; init; } = [];
 
     /// <summary>Explains why a newer history was skipped, or is null.</summary>
     public string? Warning { get; init; }
@@ -20,16 +20,16 @@ internal sealed record RestorePlan(BackupHistory History, BackupName Last, long 
     public IEnumerable<BackupName> Fulls => History.FullsBefore(Last).Where(full => full.Revision <= Revision);
 
     /// <summary>Describes the newest state that can be restored without the given files, for an error message.</summary>
-    public string LastWithout(IReadOnlyCollection<BackupName> bad)
+    public string DescribeFallback(IReadOnlyCollection<BackupName> unusable)
     {
-        if (Earlier.Prepend(History.Without(bad)).Select(LastOf).FirstOrDefault(static file => file is not null) is not { } last)
+        if (Predecessors.Prepend(History.Without(unusable)).Select(LastOf).FirstOrDefault(static file => file is not null) is not { } last)
             return "No earlier state can be restored.";
-        string where = last.History == History.Id
+        string hint = last.History == History.Id
             ? ""
             : $" To restore it, name the earlier history {BackupName.Describe(last.History)} (--history, or Restore:History).";
-        return $"The last state that can be restored is revision {last.Revision} of {BackupName.Describe(last.Time)}.{where}";
+        return $"The last state that can be restored is revision {last.Revision} of {BackupName.Describe(last.Time)}.{hint}";
 
         BackupName? LastOf(BackupHistory history) =>
-            history.Restorable().LastOrDefault(reached => history.Id != History.Id || reached.Changes.Revision <= Revision).Changes;
+            history.Restorable().LastOrDefault(entry => history.Id != History.Id || entry.Changes.Revision <= Revision).Changes;
     }
 }

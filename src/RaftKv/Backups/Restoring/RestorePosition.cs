@@ -7,7 +7,7 @@ namespace RaftKv.Backups;
 /// <summary>Identifies the stream of bytes that a restore sends through the log, and the offset at which a leader starts to send it.</summary>
 /// <param name="LastFile">The last backup file of the plan.</param>
 /// <param name="Revision">The revision that is restored.</param>
-/// <param name="NewestRevision">The plan's <see cref="RestorePlan.Newest"/> revision.</param>
+/// <param name="NewestRevision">The plan's <see cref="RestorePlan.NewestRevision"/> revision.</param>
 /// <param name="HasLeaseTimes">Whether the stream includes the remaining times of leases.</param>
 /// <param name="Offset">The number of bytes that the cluster has already applied.</param>
 internal sealed record RestorePosition(BackupName LastFile, long Revision, long NewestRevision, bool HasLeaseTimes, long Offset)

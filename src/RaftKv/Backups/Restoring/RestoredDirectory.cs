@@ -14,16 +14,16 @@ internal static class RestoredDirectory
     /// <param name="options">The options that the member will be opened with.</param>
     /// <param name="restore">Writes the store into the given directory, and returns the open store.</param>
     /// <returns>The member's initial revision.</returns>
-    public static long Make(KeyValueStoreOptions options, Func<IStorageDirectory, MvccStore> restore)
+    public static long Create(KeyValueStoreOptions options, Func<IStorageDirectory, MvccStore> restore)
     {
         DirectoryInfo? root = options.Storage is null && !string.IsNullOrWhiteSpace(options.DataDirectory) ? new(options.DataDirectory) : null;
-        List<DirectoryInfo> absent = [];
+        List<DirectoryInfo> newFolders = [];
         for (DirectoryInfo? folder = root; folder is { Exists: false }; folder = folder.Parent)
-            absent.Add(folder);
+            newFolders.Add(folder);
         (long revision, bool hasFailed) = (0, false);
         try
         {
-            ClusterRecovery.Found(options.ForNode(), directory =>
+            ClusterRecovery.Found(options.ToNodeOptions(), directory =>
             {
                 // ClusterRecovery.Found has checked that the directory holds no data, so it is safe to clean it up after a failure from here on.
                 hasFailed = true;
@@ -35,7 +35,7 @@ internal static class RestoredDirectory
         }
         catch (Exception failure) when (hasFailed && root is not null)
         {
-            Remove(root, absent, failure);
+            Remove(root, newFolders, failure);
             throw;
         }
     }
@@ -72,7 +72,7 @@ internal static class RestoredDirectory
 
     // Deletes only what a restore creates. The bootstrap marker is deleted after the data, because it stops a member from starting in a partial
     // directory.
-    private static void Remove(DirectoryInfo root, List<DirectoryInfo> absent, Exception failure)
+    private static void Remove(DirectoryInfo root, List<DirectoryInfo> newFolders, Exception failure)
     {
         try
         {
@@ -81,12 +81,12 @@ internal static class RestoredDirectory
                 BusyFiles.DeleteDirectory(folder);
             BusyFiles.Delete(Path.Combine(root.FullName, DirectoryEntries.BootstrapMark));
             BusyFiles.Delete(Path.Combine(root.FullName, DirectoryEntries.Lock));
-            foreach (DirectoryInfo folder in absent.TakeWhile(static folder => !Directory.EnumerateFileSystemEntries(folder.FullName).Any()))
+            foreach (DirectoryInfo folder in newFolders.TakeWhile(static folder => !Directory.EnumerateFileSystemEntries(folder.FullName).Any()))
                 folder.Delete();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw BackupCatalog.Refusal($"{failure.Message} Delete the incomplete directory {root.FullName}: {e.Message}", failure);
+            throw BackupCatalog.RestoreError($"{failure.Message} Delete the incomplete directory {root.FullName}: {e.Message}", failure);
         }
     }
 }

@@ -18,18 +18,18 @@ internal sealed class BackupJob
     private readonly IBackupTarget _target;
     private readonly BackupKeys _keys;
     private readonly DedicatedThreads _threads;
-    private readonly WorkThrottle _pace;
+    private readonly WorkThrottle _throttle;
     private readonly long _start;
-    private (MvccStore Store, IDisposable View)? _held;
+    private (MvccStore Store, IDisposable View)? _openView;
 
     public BackupJob(IBackupTarget target, BackupKeys keys, StoreReader reader, DedicatedThreads threads)
     {
         (_target, _keys, _reader, _threads, _start) = (target, keys, reader, threads, threads.Time.GetTimestamp());
-        _pace = new WorkThrottle(threads.Time, length => threads.Rest(length, _cancellation.Token), threads.Scheduler.Processors);
+        _throttle = new WorkThrottle(threads.Time, length => threads.Sleep(length, _cancellation.Token), threads.Scheduler.Processors);
     }
 
     /// <summary>Completes when the work has finished. Null until <see cref="Start"/> is called.</summary>
-    public Task? Running { get; private set; }
+    public Task? Completion { get; private set; }
 
     /// <summary>How long the work took.</summary>
     public TimeSpan Duration { get; private set; }
@@ -39,34 +39,34 @@ internal sealed class BackupJob
     public TimeSpan Elapsed => _threads.Time.GetElapsedTime(_start);
 
     /// <summary>The time since the job last made progress.</summary>
-    public TimeSpan Stalled => _pace.Stalled;
+    public TimeSpan TimeSinceProgress => _throttle.TimeSinceProgress;
 
     /// <param name="work">The work.</param>
     /// <param name="expectedBytes">The approximate length of the file that the work writes, or 0 if it is unknown.</param>
-    public void Start(Func<Task> work, long expectedBytes = 0) => Running = _threads.Run(async () =>
+    public void Start(Func<Task> work, long expectedBytes = 0) => Completion = _threads.Run(async () =>
     {
-        TransferContext.Current = new TransferContext(_pace.Progress, expectedBytes);
+        TransferContext.Current = new TransferContext(_throttle.RecordProgress, expectedBytes);
         try
         {
             await work().InPlace();
         }
         finally
         {
-            Release();
+            CloseView();
             Duration = Elapsed;
         }
     });
 
-    /// <summary>Opens a view of the store. The view's pages are not reused until <see cref="Release"/> is called.</summary>
-    public T Hold<T>(Func<MvccStore, T> open)
+    /// <summary>Opens a view of the store. The view's pages are not reused until <see cref="CloseView"/> is called.</summary>
+    public T OpenView<T>(Func<MvccStore, T> open)
         where T : IDisposable => _reader.Use(store =>
     {
         lock (_lock)
         {
             _cancellation.Token.ThrowIfCancellationRequested();
-            _held?.View.Dispose();
+            _openView?.View.Dispose();
             T view = open(store);
-            _held = (store, view);
+            _openView = (store, view);
             return view;
         }
     });
@@ -76,16 +76,16 @@ internal sealed class BackupJob
     {
         lock (_lock)
         {
-            return _held?.Store == store ? read() : throw new OperationCanceledException("The backup was canceled.");
+            return _openView?.Store == store ? read() : throw new OperationCanceledException("The backup was canceled.");
         }
     });
 
-    public void Release()
+    public void CloseView()
     {
         lock (_lock)
         {
-            _held?.View.Dispose();
-            _held = null;
+            _openView?.View.Dispose();
+            _openView = null;
         }
     }
 
@@ -97,14 +97,14 @@ internal sealed class BackupJob
         }
         finally
         {
-            Release();
+            CloseView();
         }
     }
 
     /// <summary>Records progress, and pauses if the throttle requires it.</summary>
-    public void Step()
+    public void ReportProgress()
     {
-        _pace.Step();
+        _throttle.Step();
         _cancellation.Token.ThrowIfCancellationRequested();
     }
 
@@ -138,7 +138,7 @@ internal sealed class BackupJob
     }
 
     /// <summary>Whether a file can be opened. If not, an audit finds out whether the file or the target is at fault.</summary>
-    public async Task<bool> HasAsync(BackupName name)
+    public async Task<bool> CanOpenAsync(BackupName name)
     {
         try
         {
@@ -157,18 +157,18 @@ internal sealed class BackupJob
     /// <param name="findDefect">Checks the source data before the view is released. Returns a description of the defect, or null.</param>
     public async Task SaveAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content, Func<string?>? findDefect = null)
     {
-        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFile.Write(name, Paced(content), _keys).GetEnumerator())
+        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFile.Write(name, Throttled(content), _keys).GetEnumerator())
         using (PieceStream stream = new(frames))
             await _threads.Wait(_target.WriteAsync(name, stream, _cancellation.Token), _cancellation.Token);
         string? defect = findDefect?.Invoke();
-        Release();
+        CloseView();
         if (defect is not null)
             throw new IOException($"{name} is not kept, because {defect}. {await TryDeleteAsync(name).InPlace()}".TrimEnd());
         try
         {
             using Stream file = await OpenAsync(name).InPlace() ?? throw new IOException($"{name} was written to {_target}, but is not there.");
             foreach (ReadOnlyMemory<byte> _ in BackupFile.Read(name, file, _keys))
-                Step();
+                ReportProgress();
         }
         catch (InvalidDataException damage)
         {
@@ -177,11 +177,11 @@ internal sealed class BackupJob
     }
 
     /// <summary>Returns the verified content of an open file, at the pace of the job.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream bytes) => Paced(BackupFile.Read(name, bytes, _keys));
+    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream bytes) => Throttled(BackupFile.Read(name, bytes, _keys));
 
-    private IEnumerable<ReadOnlyMemory<byte>> Paced(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
+    private IEnumerable<ReadOnlyMemory<byte>> Throttled(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
     {
-        Step();
+        ReportProgress();
         return piece;
     });
 }

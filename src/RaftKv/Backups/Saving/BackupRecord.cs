@@ -23,20 +23,20 @@ internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreReco
     /// <summary>
     /// Reads the state. Starts a new history if the cluster's identity or name has changed, as after a restore or a forced recovery.
     /// </summary>
-    public async Task<BackupState> ClaimAsync()
+    public async Task<BackupState> ReadOrStartHistoryAsync()
     {
         (BackupState state, byte[]? cluster, long compacted) =
             reader.Read(static view => (BackupState.Read(view), view.GetBlob(ClusterBlob), view.CompactedRevision));
         bool hasSameName = cluster is not null && StoredRecords.Read(ClusterRecord, cluster).Value.Span.SequenceEqual(_cluster);
-        uint own = Crc32C.Compute(Encoding.UTF8.GetBytes($"{settings.ClusterId} {node.Status.Raft.Configuration.Identity:x}"));
-        if (state.History == 0 || (uint)state.History != own)
+        uint clusterHash = Crc32C.Compute(Encoding.UTF8.GetBytes($"{settings.ClusterId} {node.Status.Raft.Configuration.Identity:x}"));
+        if (state.History == 0 || (uint)state.History != clusterHash)
         {
-            ulong family = (state.History != 0 ? state.History : (ulong)node.DrawNumber()) >> 32;
+            ulong lineageId = (state.History != 0 ? state.History : (ulong)node.DrawNumber()) >> 32;
             // A cluster that is restored under another name may be a restore drill, so it must not replace the original cluster's history.
             ulong origin = hasSameName ? state.History : 0;
             state = new BackupState
             {
-                Version = state.Version, History = (family << 32) | own, Origin = origin, SharedRevision = compacted, KeyId = state.KeyId,
+                Version = state.Version, History = (lineageId << 32) | clusterHash, Origin = origin, SharedRevision = compacted, KeyId = state.KeyId,
             };
         }
         else if (hasSameName)
@@ -60,20 +60,22 @@ internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreReco
     });
 
     /// <exception cref="RaftKvException">Another leader has taken over, or the cluster cannot commit.</exception>
-    public async Task<BackupState> WriteAsync(BackupState state, params RecordChange[] others)
+    public async Task<BackupState> WriteAsync(BackupState state, params RecordChange[] extraChanges)
     {
         RequireLeadership();
         RecordChange change = new() { Name = BackupState.RecordName, Value = state.Encode(), Version = state.Version };
-        return await threads.Wait(records.ChangeAsync([change, .. others])) is { } version ? state with { Version = version } : throw Deposed();
+        return await threads.Wait(records.ChangeAsync([change, .. extraChanges])) is { } version
+            ? state with { Version = version }
+            : throw NotLeaderError();
     }
 
     /// <exception cref="RaftKvException">This member is no longer the leader of the term.</exception>
     public void RequireLeadership()
     {
         if (node.Status.Raft is not { Role: Role.Leader } raft || raft.Term != Term)
-            throw Deposed();
+            throw NotLeaderError();
     }
 
-    private static RaftKvException Deposed() =>
+    private static RaftKvException NotLeaderError() =>
         new("Another leader has taken over saving the backups.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
 }

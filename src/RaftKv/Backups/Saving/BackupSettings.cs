@@ -33,7 +33,7 @@ internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions o
     /// Warns if the backup folder is inside the data directory. This is not an error: earlier releases accepted it, and such a backup still protects
     /// against accidentally deleted keys.
     /// </summary>
-    public void WarnOfPlace()
+    public void WarnIfInsideDataDirectory()
     {
         if (BucketUrl.PathOrNull(options.Folder) is { } folder && options.Target is null && !string.IsNullOrWhiteSpace(store.DataDirectory)
             && PathText.IsInside(folder, store.DataDirectory))
@@ -42,5 +42,5 @@ internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions o
         }
     }
 
-    public TimeSpan Between(long start, long end) => end > start ? store.TimeProvider.GetElapsedTime(start, end) : TimeSpan.Zero;
+    public TimeSpan ElapsedBetween(long start, long end) => end > start ? store.TimeProvider.GetElapsedTime(start, end) : TimeSpan.Zero;
 }

@@ -21,7 +21,7 @@ internal sealed class BackupWriter
     private const int ChecksPerIdleAudit = 4;
 
     // After a full backup, wait four times its duration. Repeated failures or gaps then use at most a fifth of the time.
-    private const int RestPerFull = 4;
+    private const int CooldownFactor = 4;
 
     private const int FailureLengthMax = 300;
 
@@ -36,7 +36,7 @@ internal sealed class BackupWriter
     private readonly BackupSettings _settings;
     private readonly DedicatedThreads _threads;
     private readonly BackupRecord _record;
-    private readonly FileCheck _check;
+    private readonly BackupFileChecker _check;
     private volatile FullBackup? _full;
 
     // A full backup that is verified but not yet recorded in the backup state.
@@ -45,7 +45,7 @@ internal sealed class BackupWriter
     private int _roundsSinceAudit = RoundsPerAuditMax;
     private int _roundsPerBusyAudit;
     private bool _hasSaved;
-    private (long Since, TimeSpan Time) _rest;
+    private (long Since, TimeSpan Time) _cooldown;
     private string? _fullFailure;
     private string? _unrecordedFailure;
 
@@ -54,17 +54,17 @@ internal sealed class BackupWriter
     {
         (_node, _machine, _reader, _settings, _threads) = (node, machine, reader, settings, threads);
         _record = new BackupRecord(node, reader, records, settings, threads);
-        _check = new FileCheck(settings, NewJob, node.Time);
+        _check = new BackupFileChecker(settings, NewJob, node.Time);
         Pruner = new Pruner(settings, NewJob, node.Time, Self);
     }
 
     public Term Term => _record.Term;
 
     /// <summary>The full backup that is running, or that has ended since the last round.</summary>
-    public BackupJob? Full => _full?.Job;
+    public BackupJob? FullBackupJob => _full?.Job;
 
     /// <summary>The jobs that run concurrently with the rounds.</summary>
-    public IEnumerable<BackupJob> Jobs => ((BackupJob?[])[Full, _check.Job, Pruner.Job]).OfType<BackupJob>();
+    public IEnumerable<BackupJob> Jobs => ((BackupJob?[])[FullBackupJob, _check.Job, Pruner.Job]).OfType<BackupJob>();
 
     public Pruner Pruner { get; }
 
@@ -84,31 +84,32 @@ internal sealed class BackupWriter
     /// <param name="job">The job that runs the round.</param>
     /// <param name="isLast">Whether the member is stopping. If so, the round does only what is needed to restore the newest state.</param>
     /// <returns>The recorded backup state after the round.</returns>
-    public async Task<BackupState> RoundAsync(BackupJob job, bool isLast)
+    public async Task<BackupState> RunRoundAsync(BackupJob job, bool isLast)
     {
-        DateTimeOffset began = _settings.Now;
+        DateTimeOffset startedAt = _settings.Now;
         // The last round skips the read barrier, because the other members may be stopping too. That is safe once this leader has committed in its
         // term: it then has every write that it acknowledged.
         if (!isLast || _recordedAt is null)
             await _threads.Wait(_node.ReadBarrierAsync());
         try
         {
-            BackupState before = await _record.ClaimAsync().InPlace();
+            BackupState before = await _record.ReadOrStartHistoryAsync().InPlace();
             long timestamp = _settings.Timestamp;
-            BackupState state = TakeCheck(TakeFull(Age(await EncryptionCheck.AdoptAsync(before, _settings.Keys, job).InPlace(), timestamp)));
+            BackupState state = CollectCheckResult(
+                CollectFullResult(AdvanceFullAge(await EncryptionCheck.AdoptAsync(before, _settings.Keys, job).InPlace(), timestamp)));
             bool isBusy = _hasSaved || state.Last?.Revision != _reader.Use(static store => store.Revision);
             TargetAudit? audit = null;
             if (await IsAuditDueAsync(job, state, isBusy, isLast).InPlace())
                 (state, audit) = await AuditAsync(job, state).InPlace();
-            state = await SaveAsync(job, state, audit, began, isLast).InPlace();
+            state = await SaveAsync(job, state, audit, startedAt, isLast).InPlace();
             SavedRevision = state.GoodRevision;
             if (isLast && (state.Last, state.Full) == (before.Last, before.Full))
                 return before;
-            state = await _record.WriteAsync(state with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : began }).InPlace();
+            state = await _record.WriteAsync(state with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : startedAt }).InPlace();
             (_recordedAt, _verified) = (timestamp, null);
             if (state.KeyId != before.KeyId && (before.Last is not null || before.KeyId != 0))
                 BackupLog.Gap(_settings.Logger, Self, EncryptionCheck.DescribeChange(before.KeyId, state.KeyId));
-            if (_full is { Job.Running: null } due)
+            if (_full is { Job.Completion: null } due)
                 due.Start();
             if (audit is not null && !isLast)
                 Pruner.Start(audit.History, state);
@@ -124,9 +125,9 @@ internal sealed class BackupWriter
         finally
         {
             // Discard a full backup that was not started. It is useless unless its first change file is recorded.
-            if (_full is { Job.Running: null } unused)
+            if (_full is { Job.Completion: null } unused)
             {
-                unused.Job.Release();
+                unused.Job.CloseView();
                 _full = null;
             }
         }
@@ -143,37 +144,37 @@ internal sealed class BackupWriter
         }
         catch (RaftKvException unreadable) when (unreadable.Error == RaftKvError.Storage)
         {
-            _unrecordedFailure = Announce(failure, _unrecordedFailure);
+            _unrecordedFailure = LogNewFailure(failure, _unrecordedFailure);
             throw;
         }
-        return _record.WriteAsync(state with { Failure = Announce(failure, state.Failure), FailedAt = _settings.Now });
+        return _record.WriteAsync(state with { Failure = LogNewFailure(failure, state.Failure), FailedAt = _settings.Now });
     }
 
-    private string Announce(string failure, string? known)
+    private string LogNewFailure(string failure, string? previousFailure)
     {
         failure = failure.Length > FailureLengthMax ? failure[..FailureLengthMax] : failure;
-        if (known is null)
+        if (previousFailure is null)
             BackupLog.Failed(_settings.Logger, Self, failure);
         return failure;
     }
 
     // Each leader adds the time from its monotonic clock, because wall clocks can jump and differ between members.
-    private BackupState Age(BackupState state, long timestamp)
+    private BackupState AdvanceFullAge(BackupState state, long timestamp)
     {
-        TimeSpan first = _settings.Interval < FirstRoundMax ? _settings.Interval : FirstRoundMax;
-        return state with { FullAge = state.FullAge + (_recordedAt is { } since ? _settings.Between(since, timestamp) : first) };
+        TimeSpan firstRoundAge = _settings.Interval < FirstRoundMax ? _settings.Interval : FirstRoundMax;
+        return state with { FullAge = state.FullAge + (_recordedAt is { } since ? _settings.ElapsedBetween(since, timestamp) : firstRoundAge) };
     }
 
-    private BackupState TakeFull(BackupState state)
+    private BackupState CollectFullResult(BackupState state)
     {
-        if (_full is { Job.Running.IsCompleted: true } ended)
+        if (_full is { Job.Completion.IsCompleted: true } ended)
         {
             (_full, HasFoundDamage) = (null, ended.HasFoundDamage);
-            _rest = (_node.Time.GetTimestamp(), RestPerFull * ended.Job.Duration);
-            if (ended.Job.Running!.Exception?.GetBaseException() is { } failure)
+            _cooldown = (_node.Time.GetTimestamp(), CooldownFactor * ended.Job.Duration);
+            if (ended.Job.Completion!.Exception?.GetBaseException() is { } failure)
             {
-                _fullFailure = Announce(failure.Message, _fullFailure);
-                _rest.Time += _settings.Interval;
+                _fullFailure = LogNewFailure(failure.Message, _fullFailure);
+                _cooldown.Time += _settings.Interval;
                 return state;
             }
             BackupLog.FullSaved(_settings.Logger, Self, ended.Name);
@@ -183,14 +184,14 @@ internal sealed class BackupWriter
         }
         if (_verified is not { Name: var name } || name.History != state.History)
             return state;
-        if (_verified.Erased != state.Erased)
-            state = state with { Erased = _verified.Erased, UnerasedGeneration = state.Generation };
+        if (_verified.ErasedRevision != state.ErasedRevision)
+            state = state with { ErasedRevision = _verified.ErasedRevision, UnerasedGeneration = state.Generation };
         if (name.Generation != 0)
             state = state with { Generation = name.Generation, FullAge = _verified.Job.Elapsed };
         return state with { Full = name, HasMixedKeys = false };
     }
 
-    private BackupState TakeCheck(BackupState state)
+    private BackupState CollectCheckResult(BackupState state)
     {
         // A file from before the newest full backup no longer matters.
         if (_check.TakeResult() is not var (file, defect) || state.Full is not { } full || file.Revision < full.Revision)
@@ -210,7 +211,7 @@ internal sealed class BackupWriter
             || state is not { Last: { } last, Full: { } full })
             return true;
         // While the store is idle, check for the files only in a folder. Requests to a bucket cost money.
-        return (isBusy || _settings.Target is FolderTarget) && !(await job.HasAsync(last).InPlace() && await job.HasAsync(full).InPlace());
+        return (isBusy || _settings.Target is FolderTarget) && !(await job.CanOpenAsync(last).InPlace() && await job.CanOpenAsync(full).InPlace());
     }
 
     private async Task<(BackupState State, TargetAudit Audit)> AuditAsync(BackupJob job, BackupState state)
@@ -225,43 +226,43 @@ internal sealed class BackupWriter
             state = await _record.ForkAsync(state, audit.KnownRevision).InPlace();
             audit = new TargetAudit(job, _reader, names, state);
         }
-        foreach (string name in audit.LeftOvers(_full?.Name))
-            Pruner.Report(await job.TryDeleteAsync(name).InPlace());
-        foreach (HistoryReplacement claim in audit.Claims)
-            await job.SaveAsync(claim.ToString(), []).InPlace();
+        foreach (string name in audit.AbandonedPartialFiles(_full?.Name))
+            Pruner.RecordFailure(await job.TryDeleteAsync(name).InPlace());
+        foreach (HistoryReplacement marker in audit.MissingMarkers)
+            await job.SaveAsync(marker.ToString(), []).InPlace();
         state = state with { Origin = 0, SharedRevision = 0 };
-        if (!audit.IsChainWhole)
+        if (!audit.IsChainComplete)
         {
             if (state.Full is not null)
                 BackupLog.Gap(_settings.Logger, Self, $"{_settings.Target} lacks files that lead to {state.Last}; is it shared by all members?");
             return (state with { Last = null, Full = null }, audit);
         }
-        _check.Plan(state.Full!, audit.History.Between(state.Full!, state.Last!));
-        return (state.Generation != 0 ? state : Adopt(state, audit.History), audit);
+        _check.Enqueue(state.Full!, audit.History.Between(state.Full!, state.Last!));
+        return (state.Generation != 0 ? state : InferSchedule(state, audit.History), audit);
     }
 
     // Leaders of earlier builds do not record the full backup schedule, so derive it from the file names.
-    private BackupState Adopt(BackupState state, BackupHistory history) => state with
+    private BackupState InferSchedule(BackupState state, BackupHistory history) => state with
     {
         Generation = history.Fulls.LastOrDefault(static full => full.Generation > 0)?.Generation ?? 1,
         FullAge = TimeSpan.FromTicks(Math.Clamp((_settings.Now - state.Full!.Time).Ticks, 0, _settings.FullInterval.Ticks)),
     };
 
-    private async Task<BackupState> SaveAsync(BackupJob job, BackupState state, TargetAudit? audit, DateTimeOffset began, bool isLast)
+    private async Task<BackupState> SaveAsync(BackupJob job, BackupState state, TargetAudit? audit, DateTimeOffset startedAt, bool isLast)
     {
         ChangeSource source = new(job);
-        BackupName? last = state.Last is { } known && known.Revision >= source.CompactedRevision ? known : null;
-        bool isChanged = last?.Revision != source.Revision || state.Digests != source.Digests || audit is { IsOvertaken: true };
-        bool isPlanned = state.Generation == 0 || state.FullAge >= _settings.FullInterval;
-        bool mayBegin = _full is null && (isLast || _node.Time.GetElapsedTime(_rest.Since) >= _rest.Time);
-        bool followsErasure = _machine.Store.ErasedRevision > state.Erased;
+        BackupName? last = state.Last is { } recorded && recorded.Revision >= source.CompactedRevision ? recorded : null;
+        bool isChanged = last?.Revision != source.Revision || state.Digests != source.Digests || audit is { IsSuperseded: true };
+        bool isFullDue = state.Generation == 0 || state.FullAge >= _settings.FullInterval;
+        bool mayBegin = _full is null && (isLast || _node.Time.GetElapsedTime(_cooldown.Since) >= _cooldown.Time);
+        bool followsErasure = _machine.Store.ErasedRevision > state.ErasedRevision;
         FullBackup? full = null;
-        if (mayBegin && (last is null || state.Full is null || (!isLast && ((isChanged && isPlanned) || state.HasMixedKeys || followsErasure))))
+        if (mayBegin && (last is null || state.Full is null || (!isLast && ((isChanged && isFullDue) || state.HasMixedKeys || followsErasure))))
         {
-            if (last is null && state.Last is { } outrun)
-                BackupLog.Gap(_settings.Logger, Self, $"revisions {outrun.Revision + 1} to {source.CompactedRevision} were compacted unsaved");
-            job.Release();
-            _full = full = BeginFull(state, isPlanned ? BackupName.NextGeneration(state.Generation) : 0);
+            if (last is null && state.Last is { } lastSaved)
+                BackupLog.Gap(_settings.Logger, Self, $"revisions {lastSaved.Revision + 1} to {source.CompactedRevision} were compacted unsaved");
+            job.CloseView();
+            _full = full = BeginFull(state, isFullDue ? BackupName.NextGeneration(state.Generation) : 0);
             source = new ChangeSource(job);
         }
         long from = last?.Revision ?? full?.Name.Revision ?? 0;
@@ -274,20 +275,20 @@ internal sealed class BackupWriter
         {
             // A deposed leader must not save: it may have applied writes that its successor has not saved yet.
             _record.RequireLeadership();
-            BackupName name = new(state.History, Stamp(state.Last), from, source.Revision, full?.Name.Id ?? DrawId(), last?.Id ?? 0);
+            BackupName name = new(state.History, NextTimestamp(state.Last), from, source.Revision, full?.Name.Id ?? NewFileId(), last?.Id ?? 0);
             long afterIndex = last is null ? full!.Index : state.Index;
             IEnumerable<ReadOnlyMemory<byte>> content =
                 source.Read(from, full is null ? state.Digests : null, _machine.Settings.Journal!, afterIndex);
             await job.SaveAsync(name, Compresses ? ChangeCompression.Compress(content) : content).InPlace();
             state = state with { Last = name, Full = last is null ? null : state.Full, Digests = source.Digests, Index = source.Index };
             // A restore would still prefer a side branch to the new file. Audit again, so that the next round writes a file that wins.
-            if (audit is { IsOvertaken: true } && audit.History.With(name).Head != name)
+            if (audit is { IsSuperseded: true } && audit.History.With(name).Head != name)
             {
                 _roundsSinceAudit = RoundsPerAuditMax;
                 return state;
             }
         }
-        return state.Full is null ? state : state with { LastGood = began, GoodRevision = source.Revision };
+        return state.Full is null ? state : state with { LastGood = startedAt, GoodRevision = source.Revision };
     }
 
     private FullBackup BeginFull(BackupState state, long generation)
@@ -298,13 +299,13 @@ internal sealed class BackupWriter
             return true;
         });
         long id = BackupName.FullId(generation, _node.DrawNumber());
-        return new FullBackup(NewJob(), Compresses, revision => new BackupName(state.History, Stamp(state.Last), 0, revision, id, 0));
+        return new FullBackup(NewJob(), Compresses, revision => new BackupName(state.History, NextTimestamp(state.Last), 0, revision, id, 0));
     }
 
     // Keeps timestamps increasing despite small clock skew between leaders. After a large skew, uses the current time, so that the error does not
     // persist.
-    private DateTimeOffset Stamp(BackupName? last) =>
+    private DateTimeOffset NextTimestamp(BackupName? last) =>
         _settings.Now is var now && now <= last?.Time && last.Time - now < BackupName.SkewMax ? last.Time.AddMilliseconds(1) : now;
 
-    private long DrawId() => (_node.DrawNumber() & BackupName.IdMask) | 1;
+    private long NewFileId() => (_node.DrawNumber() & BackupName.IdMask) | 1;
 }

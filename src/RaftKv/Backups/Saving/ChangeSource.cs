@@ -16,9 +16,9 @@ internal sealed class ChangeSource
 
     public ChangeSource(BackupJob job)
     {
-        (_job, _view) = (job, job.Hold(store => (_store = store).BeginRead()));
+        (_job, _view) = (job, job.OpenView(store => (_store = store).BeginRead()));
         _clock = job.Read(() => ClockRecord.Read(_view)) is var clock && clock != ClockRecord.None ? clock.Reading.Time : null;
-        Digests = (StoreTables.Digest(StoreTables.Leases(List, _clock)), StoreTables.Digest(StoreTables.Records(List)));
+        Digests = (StoreTables.Digest(StoreTables.EncodeLeases(List, _clock)), StoreTables.Digest(StoreTables.EncodeRecords(List)));
     }
 
     public long Revision => _view.Revision;
@@ -32,25 +32,25 @@ internal sealed class ChangeSource
     public (long Leases, long Records) Digests { get; }
 
     /// <param name="from">The revision after which the changes begin.</param>
-    /// <param name="saved">The digests of the tables as last saved, so that unchanged tables are skipped. Null writes both tables.</param>
+    /// <param name="savedDigests">The digests of the tables as last saved, so that unchanged tables are skipped. Null writes both tables.</param>
     /// <param name="journal">Provides the revisions at which the tables changed.</param>
     /// <param name="afterIndex">The index of the last log entry in the preceding backup file.</param>
-    public IEnumerable<ReadOnlyMemory<byte>> Read(long from, (long Leases, long Records)? saved, TableJournal journal, long afterIndex)
+    public IEnumerable<ReadOnlyMemory<byte>> Read(long from, (long Leases, long Records)? savedDigests, TableJournal journal, long afterIndex)
     {
         BackupEntryWriter end = new();
-        end.End(Revision);
-        bool keepsLeases = saved?.Leases == Digests.Leases;
-        bool writesRecords = saved?.Records != Digests.Records;
+        end.WriteEnd(Revision);
+        bool areLeasesUnchanged = savedDigests?.Leases == Digests.Leases;
+        bool writesRecords = savedDigests?.Records != Digests.Records;
         TransientValues[] rules = _job.Read(() => TransientRecords.Read(_view));
         TableChange[]? changes = journal.Read(_store!, afterIndex, Revision)?.Where(change => change.Kind != TableChangeKind.EmptyPut
             || Array.Exists(rules, rule => change.Name.AsSpan().StartsWith(rule.KeyPrefix.Span))).ToArray();
-        bool writesJournal = changes is not null && from < Revision && (changes.Length > 0 || writesRecords || !keepsLeases);
-        ReadOnlyMemory<byte> ended = changes is null && from < Revision ? StoreTables.LeasesEndedAfter(List, afterIndex) : default;
+        bool writesJournal = changes is not null && from < Revision && (changes.Length > 0 || writesRecords || !areLeasesUnchanged);
+        ReadOnlyMemory<byte> endedLeases = changes is null && from < Revision ? StoreTables.LeasesEndedAfter(List, afterIndex) : default;
         return Versions(from)
             .Concat(writesJournal ? JournalEntries.Write(changes!) : [])
-            .Concat(ended.IsEmpty ? [] : [ended])
-            .Concat(keepsLeases && ended.IsEmpty ? [] : StoreTables.Leases(List, _clock))
-            .Concat(writesRecords || writesJournal ? StoreTables.Records(List) : [])
+            .Concat(endedLeases.IsEmpty ? [] : [endedLeases])
+            .Concat(areLeasesUnchanged && endedLeases.IsEmpty ? [] : StoreTables.EncodeLeases(List, _clock))
+            .Concat(writesRecords || writesJournal ? StoreTables.EncodeRecords(List) : [])
             .Append(end.Written);
     }
 
@@ -67,7 +67,7 @@ internal sealed class ChangeSource
             entries.Clear();
             _view.ReadVersionsFrom(next.Revision, next.Order, PieceBytes, (in version) =>
             {
-                entries.Version(version);
+                entries.WriteVersion(version);
                 next = (version.Revision, version.Order + 1);
             });
             return !entries.Written.IsEmpty;
@@ -76,7 +76,7 @@ internal sealed class ChangeSource
 
     private IReadOnlyList<NamedBlob> List(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count)
     {
-        _job.Step();
+        _job.ReportProgress();
         return _job.Read(() => _view.ListBlobs(prefix.Span, after.Span, count));
     }
 }

@@ -14,13 +14,16 @@ internal static class EncryptionCheck
     {
         // Allow a new key if the target has no backups, so that backups can resume after a key was lost.
         if (!keys.CanRead(state.KeyId) && (keys.IsEmpty || (await job.List()).Any(static name => BackupName.Parse(name) is not null)))
-            throw new IOException($"{Missing(state, keys)} Nothing is saved or deleted until the leader has that key as its key or previous key.");
+        {
+            throw new IOException(
+                $"{DescribeMissingKey(state, keys)} Nothing is saved or deleted until the leader has that key as its key or previous key.");
+        }
         return state.KeyId == keys.CurrentId ? state : state with { KeyId = keys.CurrentId, HasMixedKeys = state.Last is not null };
     }
 
     /// <summary>Describes how the leader's backup encryption key conflicts with a follower's keys, or returns null.</summary>
     public static string? FindMismatch(BackupState state, BackupKeys keys) =>
-        !keys.CanRead(state.KeyId) ? $"{Missing(state, keys)} This member will save no backups if it becomes the leader."
+        !keys.CanRead(state.KeyId) ? $"{DescribeMissingKey(state, keys)} This member will save no backups if it becomes the leader."
         : state is { KeyId: 0, Last: not null } && keys.Current is not null
             ? "The backups are not encrypted, because the leader has no backup encryption key or runs an earlier release."
             : null;
@@ -32,6 +35,6 @@ internal static class EncryptionCheck
         _ => $"the backup encryption key has changed from {BackupKey.Describe(from)} to {BackupKey.Describe(to)}",
     };
 
-    private static string Missing(BackupState state, BackupKeys keys) =>
+    private static string DescribeMissingKey(BackupState state, BackupKeys keys) =>
         $"The cluster's backups are encrypted with {keys.DescribeMissing(state.KeyId)}.";
 }

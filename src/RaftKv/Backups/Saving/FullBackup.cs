@@ -11,7 +11,7 @@ internal sealed class FullBackup
     /// <summary>Pins the checkpoint until the job is released.</summary>
     public FullBackup(BackupJob job, bool isDump, Func<long, BackupName> name)
     {
-        (Job, _export) = (job, job.Hold(store => new StoreExport(store.BeginBackup(), isDump)));
+        (Job, _export) = (job, job.OpenView(store => new StoreExport(store.BeginBackup(), isDump)));
         Name = name(_export.Backup.Revision);
     }
 
@@ -22,8 +22,8 @@ internal sealed class FullBackup
     /// <summary>The index of the last log entry that the backup includes.</summary>
     public long Index => _export.Backup.Position.Index;
 
-    /// <inheritdoc cref="BackupState.Erased"/>
-    public long Erased => _export.Backup.ErasedRevision;
+    /// <inheritdoc cref="BackupState.ErasedRevision"/>
+    public long ErasedRevision => _export.Backup.ErasedRevision;
 
     /// <summary>Whether the job has failed because this member's store is damaged. Valid once the job has ended.</summary>
     public bool HasFoundDamage { get; private set; }
@@ -34,7 +34,7 @@ internal sealed class FullBackup
 
     private string? FindDefect()
     {
-        IReadOnlyList<string> defects = Job.Read(() => _export.FindDefects(Job.Step));
+        IReadOnlyList<string> defects = Job.Read(() => _export.FindDefects(Job.ReportProgress));
         HasFoundDamage = defects.Count > 0;
         return HasFoundDamage ? $"this member's store is damaged: {defects[0]}" : null;
     }

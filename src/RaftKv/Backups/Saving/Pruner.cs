@@ -3,8 +3,8 @@ using RaftKv.Raft;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Deletes the files that <see cref="Retention"/> no longer needs, concurrently with the backup rounds. If the target refuses a deletion, the pruner
-/// continues with the older files, because a bucket's retention lock expires for those first. A refused deletion never fails a backup.
+/// Deletes the files that <see cref="BackupRetention"/> no longer needs, concurrently with the backup rounds. If the target refuses a deletion, the
+/// pruner continues with the older files, because a bucket's retention lock expires for those first. A refused deletion never fails a backup.
 /// </summary>
 internal sealed class Pruner(BackupSettings settings, Func<BackupJob> newJob, TimeProvider time, NodeId self)
 {
@@ -18,14 +18,14 @@ internal sealed class Pruner(BackupSettings settings, Func<BackupJob> newJob, Ti
     public BackupJob? Job => _job;
 
     /// <summary>Why files were left behind, or null once a pass has deleted all of its files.</summary>
-    public string? Failure => _job is { Running.IsCompleted: false } job && job.Stalled > settings.Timeout
+    public string? Failure => _job is { Completion.IsCompleted: false } job && job.TimeSinceProgress > settings.Timeout
         ? $"{settings.Target} made no progress for {settings.Timeout}."
         : _failure;
 
     /// <summary>Whether a pass was requested and can begin.</summary>
     public bool IsRequested => _isRequested && IsIdle;
 
-    private bool IsIdle => _job is not { Running.IsCompleted: false };
+    private bool IsIdle => _job is not { Completion.IsCompleted: false };
 
     public void Request() => _isRequested = true;
 
@@ -37,7 +37,7 @@ internal sealed class Pruner(BackupSettings settings, Func<BackupJob> newJob, Ti
         if (state.Full is null || !IsIdle || !(_isRequested || (_failure is not null && time.GetElapsedTime(_backoff.Since) >= _backoff.Time)))
             return;
         _isRequested = false;
-        BackupName[] files = [.. Retention.Outdated(history, state, settings.Keep)];
+        BackupName[] files = [.. BackupRetention.Outdated(history, state, settings.Keep)];
         if (files.Length == 0 && _failure is null)
             return;
         BackupJob job = newJob();
@@ -46,7 +46,7 @@ internal sealed class Pruner(BackupSettings settings, Func<BackupJob> newJob, Ti
     }
 
     /// <summary>Records the failure of a deletion, if any. Of consecutive failures, only the first is logged.</summary>
-    public void Report(string? failure)
+    public void RecordFailure(string? failure)
     {
         if (failure is not null && Interlocked.Exchange(ref _failure, failure) is null)
             BackupLog.PruningFailed(settings.Logger, self, failure);
@@ -58,9 +58,9 @@ internal sealed class Pruner(BackupSettings settings, Func<BackupJob> newJob, Ti
         foreach (BackupName file in files)
         {
             string? failure = await job.TryDeleteAsync(file).InPlace();
-            Report(failure);
+            RecordFailure(failure);
             hasFailed |= failure is not null;
-            job.Step();
+            job.ReportProgress();
         }
         // Double the pause, up to the interval of full backups. A retention lock can last for months, and each pass tries every locked file.
         TimeSpan pause = 2 * (_backoff.Time + job.Elapsed + settings.Interval);

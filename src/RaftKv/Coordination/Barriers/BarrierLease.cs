@@ -11,8 +11,8 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
 {
     private readonly Lock _lock = new();
     private Task<HeldLease>? _granted;
-    private int _keys;
-    private int _users;
+    private int _keyCount;
+    private int _userCount;
     private bool _isEnded;
 
     public bool IsShared => keysMax > 1;
@@ -25,10 +25,10 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
     {
         lock (_lock)
         {
-            if (_isEnded || _keys == keysMax)
+            if (_isEnded || _keyCount == keysMax)
                 return null;
-            _users++;
-            return _keys++;
+            _userCount++;
+            return _keyCount++;
         }
     }
 
@@ -37,9 +37,9 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
     {
         lock (_lock)
         {
-            if (--_users > 0)
+            if (--_userCount > 0)
                 return false;
-            _keys = keysMax;
+            _keyCount = keysMax;
             return true;
         }
     }
@@ -48,7 +48,7 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
     public Task<HeldLease> GetAsync(CancellationToken cancellationToken)
     {
         lock (_lock)
-            return _granted ??= leases.TakeAsync(timeToLive, isNew: true, cancellationToken).AsTask();
+            return _granted ??= leases.TakeAsync(timeToLive, forceNew: true, cancellationToken).AsTask();
     }
 
     /// <summary>Deletes the keys of all users. Those that are still waiting arrive again. A second call does nothing.</summary>
@@ -61,6 +61,6 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
             _isEnded = true;
         }
         if (_granted is { IsCompletedSuccessfully: true })
-            await leases.GiveUpAsync(await _granted.InPlace()).InPlace();
+            await leases.DiscardAsync(await _granted.InPlace()).InPlace();
     }
 }

@@ -14,7 +14,7 @@ namespace RaftKv.Coordination;
 internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fallback)
 {
     /// <summary>Participants with this create revision or an older one have passed.</summary>
-    public long Passed => Math.Max(Parse(primary), Parse(fallback));
+    public long PassedRevision => Math.Max(Parse(primary), Parse(fallback));
 
     /// <summary>The keys in which the marker's next change may appear.</summary>
     public KeyRange[] Keys => primary is null ? [KeyRange.Single(name)] : [KeyRange.Single(name), FallbackKey(name)];
@@ -22,10 +22,10 @@ internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fa
     public static KeyRange FallbackKey(string name) => KeyRange.Single($"{name}/.raftkv-barrier");
 
     /// <summary>Moves the marker to a revision, unless another participant has moved it since it was read.</summary>
-    public async ValueTask AdvanceAsync(IKeyValueStore store, WaitQueue line, long revision, CancellationToken cancellationToken)
+    public async ValueTask AdvanceAsync(IKeyValueStore store, WaitQueue waitQueue, long revision, CancellationToken cancellationToken)
     {
         (KeyRange primaryKey, KeyRange fallbackKey) = (KeyRange.Single(name), FallbackKey(name));
-        KeyRange key = primary is null || await IsMarkerAsync(store, line, cancellationToken).InPlace() ? primaryKey : fallbackKey;
+        KeyRange key = primary is null || await IsMarkerAsync(store, waitQueue, cancellationToken).InPlace() ? primaryKey : fallbackKey;
         Transaction advance = Transaction
             .When(
                 Compare.ModRevision(primaryKey).Equal(primary?.ModRevision ?? 0), Compare.ModRevision(fallbackKey).Equal(fallback?.ModRevision ?? 0))
@@ -41,13 +41,13 @@ internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fa
             : 0;
 
     // The application may have stored a number under this key. Treat it as a marker only if a participant arrived at that revision.
-    private async ValueTask<bool> IsMarkerAsync(IKeyValueStore store, WaitQueue line, CancellationToken cancellationToken)
+    private async ValueTask<bool> IsMarkerAsync(IKeyValueStore store, WaitQueue waitQueue, CancellationToken cancellationToken)
     {
         long revision = Parse(primary);
         try
         {
             RangeOptions arrival = new() { Revision = revision, CreateRevisionMin = revision };
-            return revision > 0 && (await store.RangeAsync(line.Keys, arrival, cancellationToken).InPlace()).Items.Any(line.IsOfLine);
+            return revision > 0 && (await store.RangeAsync(waitQueue.Keys, arrival, cancellationToken).InPlace()).Items.Any(waitQueue.IsContender);
         }
         catch (CompactedException)
         {

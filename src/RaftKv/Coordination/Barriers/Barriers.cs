@@ -5,14 +5,14 @@ public sealed class Barriers
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
-    private readonly Func<string, WaitQueue> _line;
+    private readonly Func<string, WaitQueue> _getWaitQueue;
     private readonly LeasePool _leases;
-    private readonly Admission _admission;
+    private readonly WaiterAdmission _admission;
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Name, int Participants), LocalBarrier> _local = [];
 
-    internal Barriers(IKeyValueStore store, TimeProvider time, LeasePool leases, Admission admission, Func<string, WaitQueue> line) =>
-        (_store, _time, _leases, _admission, _line) = (store, time, leases, admission, line);
+    internal Barriers(IKeyValueStore store, TimeProvider time, LeasePool leases, WaiterAdmission admission, Func<string, WaitQueue> getWaitQueue) =>
+        (_store, _time, _leases, _admission, _getWaitQueue) = (store, time, leases, admission, getWaitQueue);
 
     /// <summary>Arrives at a barrier and waits for the other participants. The barrier can be reused afterward.</summary>
     /// <param name="name">The barrier's name.</param>
@@ -28,20 +28,23 @@ public sealed class Barriers
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         HoldRules.CheckCount(participants, nameof(participants));
-        WaitOptions how = options ?? WaitOptions.Default;
-        HoldRules.Check(how);
-        WaitDeadline deadline = new(_time, how.WaitTimeout);
+        WaitOptions settings = options ?? WaitOptions.Default;
+        HoldRules.Check(settings);
+        WaitDeadline deadline = new(_time, settings.WaitTimeout);
         LocalBarrier? barrier;
         lock (_lock)
         {
             if (!_local.TryGetValue((name, participants), out barrier))
-                _local.Add((name, participants), barrier = new LocalBarrier(_store, _time, _leases, _admission, _line(name), name, participants));
+            {
+                _local.Add(
+                    (name, participants), barrier = new LocalBarrier(_store, _time, _leases, _admission, _getWaitQueue(name), name, participants));
+            }
             barrier.Callers++;
         }
         try
         {
             for (bool hasPassed = false; !hasPassed;)
-                hasPassed = await barrier.TryPassAsync(how.TimeToLive, deadline, cancellationToken).InPlace();
+                hasPassed = await barrier.TryPassAsync(settings.TimeToLive, deadline, cancellationToken).InPlace();
         }
         finally
         {

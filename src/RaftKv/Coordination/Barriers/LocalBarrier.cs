@@ -20,19 +20,20 @@ internal sealed class LocalBarrier
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
     private readonly LeasePool _leases;
-    private readonly Admission _admission;
+    private readonly WaiterAdmission _admission;
     private readonly string _name;
     private readonly BarrierMonitor _monitor;
-    private readonly WaitDeadline _endless;
+    private readonly WaitDeadline _noDeadline;
     private readonly CancellationTokenSource _closed = new();
     private readonly Lock _lock = new();
-    private readonly Dictionary<TimeSpan, BarrierLease> _newest = [];
+    private readonly Dictionary<TimeSpan, BarrierLease> _newestLeases = [];
 
-    public LocalBarrier(IKeyValueStore store, TimeProvider time, LeasePool leases, Admission admission, WaitQueue line, string name, int participants)
+    public LocalBarrier(
+        IKeyValueStore store, TimeProvider time, LeasePool leases, WaiterAdmission admission, WaitQueue waitQueue, string name, int participants)
     {
         (_store, _time, _leases, _admission, _name) = (store, time, leases, admission, name);
-        _monitor = new BarrierMonitor(store, name, line, participants, _closed.Token);
-        _endless = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
+        _monitor = new BarrierMonitor(store, name, waitQueue, participants, _closed.Token);
+        _noDeadline = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>The number of calls in progress. <see cref="Barriers"/> changes it under its lock.</summary>
@@ -48,16 +49,16 @@ internal sealed class LocalBarrier
         Arrival? arrival = await ArriveAsync(timeToLive, cancellationToken).InPlace();
         if (arrival is null)
             return false;
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, arrival.Held.Ended);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, arrival.Held.Ended);
         try
         {
-            await WaitAsync(arrival.Revision, deadline, either.Token).InPlace();
+            await WaitAsync(arrival.Revision, deadline, linked.Token).InPlace();
             return true;
         }
-        catch (OperationCanceledException) when (either.IsCancellationRequested)
+        catch (OperationCanceledException) when (linked.IsCancellationRequested)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            return await new LostArrival(_store, _name, arrival.Key, arrival.Revision).HasPassedAsync(cancellationToken).InPlace();
+            return await new ExpiredBarrierArrival(_store, _name, arrival.Key, arrival.Revision).HasPassedAsync(cancellationToken).InPlace();
         }
         finally
         {
@@ -67,8 +68,8 @@ internal sealed class LocalBarrier
 
     private async ValueTask<Arrival?> ArriveAsync(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
-        using Admission.Ticket ticket = _admission.Enqueue(_name + "/", isExclusive: false);
-        await ticket.WaitAsync(_endless, cancellationToken).InPlace();
+        using WaiterAdmission.Ticket ticket = _admission.Enqueue(_name + "/", isExclusive: false);
+        await ticket.WaitAsync(_noDeadline, cancellationToken).InPlace();
         (BarrierLease lease, int index) = Join(timeToLive);
         // Do not cancel a write with a shared lease. Undoing it would require revoking the lease, which would remove the other participants too.
         CancellationToken cancel = lease.IsShared ? CancellationToken.None : cancellationToken;
@@ -83,7 +84,7 @@ internal sealed class LocalBarrier
             if (revision is not null)
                 arrival = new Arrival(lease, held, key, revision.Value);
         }
-        catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
+        catch (RaftKvException expired) when (expired.Error == RaftKvError.LeaseNotFound)
         {
             // The lease expired unnoticed, during a process pause.
         }
@@ -104,39 +105,40 @@ internal sealed class LocalBarrier
     {
         lock (_lock)
         {
-            if (_newest.GetValueOrDefault(timeToLive) is { } newest && newest.TryJoin() is { } index)
+            if (_newestLeases.GetValueOrDefault(timeToLive) is { } newest && newest.TryJoin() is { } index)
                 return (newest, index);
-            BarrierLease lease = _newest[timeToLive] = new BarrierLease(_leases, timeToLive, Callers > Admission.AdmittedMax ? KeysPerLease : 1);
+            BarrierLease lease = _newestLeases[timeToLive] = new BarrierLease(
+                _leases, timeToLive, Callers > WaiterAdmission.AdmittedMax ? KeysPerLease : 1);
             return (lease, lease.TryJoin()!.Value);
         }
     }
 
     private async ValueTask WaitAsync(long revision, WaitDeadline deadline, CancellationToken cancellationToken)
     {
-        for (bool isLate = false, mayDefer = true; ;)
+        for (bool hasTimedOut = false, mayDefer = true; ;)
         {
             BarrierMonitor.State state = await _monitor.CheckAsync(mayDefer ? revision : long.MaxValue).WaitAsync(cancellationToken).InPlace();
-            if (revision <= state.Passed)
+            if (revision <= state.PassedRevision)
                 return;
             if (state.Changed is not { } changed)
                 continue;
-            if (isLate)
-                throw HoldRules.TooLate($"Too few participants reached the barrier '{_name}'", deadline.Timeout, isOwn: false);
+            if (hasTimedOut)
+                throw HoldRules.TimeoutError($"Too few participants reached the barrier '{_name}'", deadline.Timeout, isBlockedLocally: false);
             // After the timeout the marker is read once more, because others may have opened the barrier and left since the last read.
-            isLate = deadline.IsOver;
-            WaitDeadline next = state.IsDeferred && deadline.Left > DeferralMax ? new WaitDeadline(_time, DeferralMax) : deadline;
-            await next.UntilAsync(cancel => new ValueTask(changed.Value.WaitAsync(cancel)), cancellationToken).InPlace();
-            mayDefer = !isLate && changed is { IsValueCreated: true, Value.IsCompleted: true };
+            hasTimedOut = deadline.IsExpired;
+            WaitDeadline next = state.IsDeferred && deadline.Remaining > DeferralMax ? new WaitDeadline(_time, DeferralMax) : deadline;
+            await next.WaitAsync(cancel => new ValueTask(changed.Value.WaitAsync(cancel)), cancellationToken).InPlace();
+            mayDefer = !hasTimedOut && changed is { IsValueCreated: true, Value.IsCompleted: true };
         }
     }
 
     // Departures use a separate admission queue, so that a participant that gives up is removed promptly even during a burst of arrivals.
     private async ValueTask LeaveAsync(Arrival arrival)
     {
-        using Admission.Ticket ticket = _admission.Enqueue(_name + "//", isExclusive: false);
+        using WaiterAdmission.Ticket ticket = _admission.Enqueue(_name + "//", isExclusive: false);
         try
         {
-            await ticket.WaitAsync(_endless, CancellationToken.None).InPlace();
+            await ticket.WaitAsync(_noDeadline, CancellationToken.None).InPlace();
             if (!arrival.Held.Ended.IsCancellationRequested && !arrival.Lease.Leave())
             {
                 Transaction leave = Transaction.When(Compare.ModRevision(arrival.Key).Equal(arrival.Revision)).Then(Operation.Delete(arrival.Key));
@@ -144,10 +146,10 @@ internal sealed class LocalBarrier
                 return;
             }
         }
-        catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
+        catch (Exception error) when (error is RaftKvException or ObjectDisposedException)
         {
             // The key must not outlive the call, so its lease is revoked below, or expires.
-            if (failed is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } outage)
+            if (error is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } outage)
                 ticket.ReportOutage(outage);
         }
         await arrival.Lease.RevokeAsync().InPlace();

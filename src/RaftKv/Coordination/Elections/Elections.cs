@@ -8,14 +8,14 @@ public sealed class Elections
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
-    private readonly WaitDeadline _endless;
+    private readonly WaitDeadline _noDeadline;
     private readonly RestoredLeases _restored;
-    private readonly Func<string, WaitQueue> _line;
+    private readonly Func<string, WaitQueue> _getWaitQueue;
 
-    internal Elections(IKeyValueStore store, TimeProvider time, RestoredLeases restored, Func<string, WaitQueue> line)
+    internal Elections(IKeyValueStore store, TimeProvider time, RestoredLeases restored, Func<string, WaitQueue> waitQueue)
     {
-        (_store, _time, _restored, _line) = (store, time, restored, line);
-        _endless = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
+        (_store, _time, _restored, _getWaitQueue) = (store, time, restored, waitQueue);
+        _noDeadline = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
     }
 
     /// <inheritdoc cref="LeadAsync(string, ReadOnlyMemory{byte}, HoldOptions, CancellationToken)"/>
@@ -37,16 +37,16 @@ public sealed class Elections
         string name, ReadOnlyMemory<byte> value, HoldOptions options, CancellationToken stopping = default)
     {
         ArgumentNullException.ThrowIfNull(options);
-        WaitQueue line = Line(name);
+        WaitQueue waitQueue = GetWaitQueue(name);
         HoldRules.Check(options);
-        return TakeTurnsAsync(line, value.ToArray(), options.TimeToLive, stopping);
+        return RunElectionLoopAsync(waitQueue, value.ToArray(), options.TimeToLive, stopping);
     }
 
     /// <summary>Returns the current leader, or null if there is none.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<ElectedLeader?> GetLeaderAsync(string name, CancellationToken cancellationToken = default)
     {
-        (KeyValue? first, _) = await ReadLeaderAsync(Line(name), cancellationToken).InPlace();
+        (KeyValue? first, _) = await ReadLeaderAsync(GetWaitQueue(name), cancellationToken).InPlace();
         return first is null ? null : new ElectedLeader(first);
     }
 
@@ -56,66 +56,68 @@ public sealed class Elections
     /// <remarks>The enumeration keeps retrying while the cluster is unavailable.</remarks>
     /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
     public IAsyncEnumerable<ElectedLeader> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
-        ObserveAsync(Line(name), cancellationToken);
+        ObserveAsync(GetWaitQueue(name), cancellationToken);
 
     // This iterator and the leadership iterator resume on the thread pool, because the caller's code follows and must not run on the library's
     // threads.
     private async IAsyncEnumerable<ElectedLeader> ObserveAsync(
-        WaitQueue line, [EnumeratorCancellation] CancellationToken cancellationToken)
+        WaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        long last = 0;
+        long lastRevision = 0;
         while (true)
         {
-            (KeyValue? first, long revision) = await HoldRules.InsistAsync(
-                () => ReadLeaderAsync(line, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
-            if (first is not null && first.ModRevision != last)
+            (KeyValue? first, long revision) = await HoldRules.RetryAsync(
+                () => ReadLeaderAsync(waitQueue, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
+            if (first is not null && first.ModRevision != lastRevision)
             {
-                last = first.ModRevision;
+                lastRevision = first.ModRevision;
                 yield return new ElectedLeader(first);
             }
             // While there is a leader, changes of the other candidates' keys do not matter.
-            KeyRange keys = first is null ? line.Keys : KeyRange.Single(first.Key);
+            KeyRange keys = first is null ? waitQueue.Keys : KeyRange.Single(first.Key);
             await ChangeWait.NextAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private async ValueTask<(KeyValue? First, long Revision)> ReadLeaderAsync(WaitQueue line, CancellationToken cancellationToken)
+    private async ValueTask<(KeyValue? First, long Revision)> ReadLeaderAsync(WaitQueue waitQueue, CancellationToken cancellationToken)
     {
         while (true)
         {
-            (KeyValue? first, long revision) = await line.FirstAsync(cancellationToken).InPlace();
+            (KeyValue? first, long revision) = await waitQueue.FirstAsync(cancellationToken).InPlace();
             if (first is null || await _restored.ConfirmAsync([first], revision, cancellationToken).InPlace())
                 return (first, revision);
         }
     }
 
-    private async IAsyncEnumerable<Leadership> TakeTurnsAsync(
-        WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, [EnumeratorCancellation] CancellationToken stopping)
+    private async IAsyncEnumerable<Leadership> RunElectionLoopAsync(
+        WaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, [EnumeratorCancellation] CancellationToken stopping)
     {
         while (!stopping.IsCancellationRequested)
         {
-            if (await StandAsync(line, value, timeToLive, stopping).ConfigureAwait(false) is not { } place)
+            if (await CampaignAsync(waitQueue, value, timeToLive, stopping).ConfigureAwait(false) is not { } entry)
                 continue;
-            Leadership turn = new(place);
+            Leadership leadership = new(entry);
             try
             {
                 // Stopping only notifies the loop body. The instance stays the leader until the body returns.
-                using CancellationTokenRegistration told = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).Tell(), place.Lease);
-                yield return turn;
+                using CancellationTokenRegistration registration = stopping.UnsafeRegister(
+                    static lease => ((HeldLease)lease!).NotifyEnded(), entry.Lease);
+                yield return leadership;
             }
             finally
             {
-                await turn.DisposeAsync().ConfigureAwait(false);
+                await leadership.DisposeAsync().ConfigureAwait(false);
             }
         }
     }
 
-    private async ValueTask<WaitEntry?> StandAsync(WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
+    private async ValueTask<WaitEntry?> CampaignAsync(
+        WaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
     {
         try
         {
-            return (await HoldRules.InsistAsync(
-                () => line.WaitAsync(WaitRule.Exclusive, value, timeToLive, _endless, stopping), _time, stopping).InPlace()).WaitEntry;
+            return (await HoldRules.RetryAsync(
+                () => waitQueue.WaitAsync(WaitRule.Exclusive, value, timeToLive, _noDeadline, stopping), _time, stopping).InPlace()).WaitEntry;
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
@@ -123,9 +125,9 @@ public sealed class Elections
         }
     }
 
-    private WaitQueue Line(string name)
+    private WaitQueue GetWaitQueue(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        return _line(name);
+        return _getWaitQueue(name);
     }
 }

@@ -5,8 +5,8 @@ namespace RaftKv.Coordination;
 /// <summary>This instance's leadership of an election. <see cref="Hold.Lost"/> is also canceled when the election loop is stopped.</summary>
 public sealed class Leadership : Hold
 {
-    internal Leadership(WaitEntry place)
-        : base(place)
+    internal Leadership(WaitEntry entry)
+        : base(entry)
     {
     }
 

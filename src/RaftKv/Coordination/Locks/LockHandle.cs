@@ -3,8 +3,8 @@ namespace RaftKv.Coordination;
 /// <summary>An acquired lock. Dispose the handle to release the lock.</summary>
 public sealed class LockHandle : Hold
 {
-    internal LockHandle(WaitEntry place, string name, bool isShared)
-        : base(place) => (Name, IsShared) = (name, isShared);
+    internal LockHandle(WaitEntry entry, string name, bool isShared)
+        : base(entry) => (Name, IsShared) = (name, isShared);
 
     /// <summary>The lock's name.</summary>
     public string Name { get; }

@@ -9,9 +9,9 @@ namespace RaftKv.Coordination;
 public sealed class Locks
 {
     private readonly TimeProvider _time;
-    private readonly Func<string, WaitQueue> _line;
+    private readonly Func<string, WaitQueue> _getWaitQueue;
 
-    internal Locks(TimeProvider time, Func<string, WaitQueue> line) => (_time, _line) = (time, line);
+    internal Locks(TimeProvider time, Func<string, WaitQueue> getWaitQueue) => (_time, _getWaitQueue) = (time, getWaitQueue);
 
     /// <summary>Acquires a lock, and waits if it is taken.</summary>
     /// <param name="name">The lock's name.</param>
@@ -24,11 +24,11 @@ public sealed class Locks
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<LockHandle> AcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
-        LockOptions how = Check(name, options);
-        (WaitEntry? place, bool isOwn) = await WaitAsync(name, how, how.WaitTimeout, cancellationToken).InPlace();
-        return place is null
-            ? throw HoldRules.TooLate($"The lock '{name}' could not be acquired", how.WaitTimeout, isOwn)
-            : new LockHandle(place, name, how.Shared);
+        LockOptions settings = Check(name, options);
+        (WaitEntry? entry, bool isBlockedLocally) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
+        return entry is null
+            ? throw HoldRules.TimeoutError($"The lock '{name}' could not be acquired", settings.WaitTimeout, isBlockedLocally)
+            : new LockHandle(entry, name, settings.Shared);
     }
 
     /// <summary>Acquires a lock, or returns null if it is not free within <see cref="WaitOptions.WaitTimeout"/>.</summary>
@@ -39,11 +39,11 @@ public sealed class Locks
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<LockHandle?> AcquireOrDefaultAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
-        LockOptions how = Check(name, options);
-        if (how.WaitTimeout == TimeSpan.Zero)
-            return await TryAcquireAsync(name, how, cancellationToken).InPlace();
-        (WaitEntry? place, _) = await WaitAsync(name, how, how.WaitTimeout, cancellationToken).InPlace();
-        return place is null ? null : new LockHandle(place, name, how.Shared);
+        LockOptions settings = Check(name, options);
+        if (settings.WaitTimeout == TimeSpan.Zero)
+            return await TryAcquireAsync(name, settings, cancellationToken).InPlace();
+        (WaitEntry? entry, _) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
+        return entry is null ? null : new LockHandle(entry, name, settings.Shared);
     }
 
     /// <summary>Acquires a lock without waiting. Returns null if another caller holds it or is waiting for it.</summary>
@@ -54,24 +54,24 @@ public sealed class Locks
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<LockHandle?> TryAcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
-        LockOptions how = Check(name, options);
-        if (!await _line(name).IsFreeAsync(Rule(how), cancellationToken).InPlace())
+        LockOptions settings = Check(name, options);
+        if (!await _getWaitQueue(name).IsFreeAsync(Rule(settings), cancellationToken).InPlace())
             return null;
-        (WaitEntry? place, _) = await WaitAsync(name, how, TimeSpan.Zero, cancellationToken).InPlace();
-        return place is null ? null : new LockHandle(place, name, how.Shared);
+        (WaitEntry? entry, _) = await WaitAsync(name, settings, TimeSpan.Zero, cancellationToken).InPlace();
+        return entry is null ? null : new LockHandle(entry, name, settings.Shared);
     }
 
     private ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitAsync(
-        string name, LockOptions how, TimeSpan timeout, CancellationToken cancellationToken) =>
-        _line(name).WaitAsync(Rule(how), Rule(how).Value, how.TimeToLive, new WaitDeadline(_time, timeout), cancellationToken);
+        string name, LockOptions settings, TimeSpan timeout, CancellationToken cancellationToken) =>
+        _getWaitQueue(name).WaitAsync(Rule(settings), Rule(settings).Value, settings.TimeToLive, new WaitDeadline(_time, timeout), cancellationToken);
 
     private static WaitRule Rule(LockOptions options) => options.Shared ? WaitRule.Shared : WaitRule.Exclusive;
 
     private static LockOptions Check(string name, LockOptions? options)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        LockOptions how = options ?? LockOptions.Default;
-        HoldRules.Check(how);
-        return how;
+        LockOptions settings = options ?? LockOptions.Default;
+        HoldRules.Check(settings);
+        return settings;
     }
 }

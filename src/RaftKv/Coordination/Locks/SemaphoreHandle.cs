@@ -3,8 +3,8 @@ namespace RaftKv.Coordination;
 /// <summary>An acquired slot of a semaphore. Dispose the handle to release the slot.</summary>
 public sealed class SemaphoreHandle : Hold
 {
-    internal SemaphoreHandle(WaitEntry place, string name)
-        : base(place) => Name = name;
+    internal SemaphoreHandle(WaitEntry entry, string name)
+        : base(entry) => Name = name;
 
     /// <summary>The semaphore's name.</summary>
     public string Name { get; }

@@ -4,9 +4,9 @@ namespace RaftKv.Coordination;
 public sealed class Semaphores
 {
     private readonly TimeProvider _time;
-    private readonly Func<string, WaitQueue> _line;
+    private readonly Func<string, WaitQueue> _getWaitQueue;
 
-    internal Semaphores(TimeProvider time, Func<string, WaitQueue> line) => (_time, _line) = (time, line);
+    internal Semaphores(TimeProvider time, Func<string, WaitQueue> getWaitQueue) => (_time, _getWaitQueue) = (time, getWaitQueue);
 
     /// <summary>Acquires a slot of a semaphore, and waits if none is free.</summary>
     /// <param name="name">The semaphore's name.</param>
@@ -20,7 +20,8 @@ public sealed class Semaphores
     public async ValueTask<SemaphoreHandle> AcquireAsync(
         string name, int countMax, WaitOptions? options = null, CancellationToken cancellationToken = default) =>
         await AcquireOrDefaultAsync(name, countMax, options, cancellationToken).InPlace()
-            ?? throw HoldRules.TooLate($"No slot of the semaphore '{name}' was free", (options ?? WaitOptions.Default).WaitTimeout, isOwn: false);
+            ?? throw HoldRules.TimeoutError(
+                $"No slot of the semaphore '{name}' was free", (options ?? WaitOptions.Default).WaitTimeout, isBlockedLocally: false);
 
     /// <summary>Acquires a slot of a semaphore, or returns null if none is free within <see cref="WaitOptions.WaitTimeout"/>.</summary>
     /// <param name="name">The semaphore's name.</param>
@@ -34,10 +35,10 @@ public sealed class Semaphores
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         HoldRules.CheckCount(countMax, nameof(countMax));
-        WaitOptions how = options ?? WaitOptions.Default;
-        HoldRules.Check(how);
-        (WaitEntry? place, _) = await _line(name).WaitAsync(
-            WaitRule.Limited(countMax), default, how.TimeToLive, new WaitDeadline(_time, how.WaitTimeout), cancellationToken).InPlace();
-        return place is null ? null : new SemaphoreHandle(place, name);
+        WaitOptions settings = options ?? WaitOptions.Default;
+        HoldRules.Check(settings);
+        (WaitEntry? entry, _) = await _getWaitQueue(name).WaitAsync(
+            WaitRule.Limited(countMax), default, settings.TimeToLive, new WaitDeadline(_time, settings.WaitTimeout), cancellationToken).InPlace();
+        return entry is null ? null : new SemaphoreHandle(entry, name);
     }
 }

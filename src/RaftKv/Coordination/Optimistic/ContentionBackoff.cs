@@ -16,7 +16,7 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
     private const int PollsMax = 48;
 
     // The writes that others may make for each of ours. It is just under 2, so that three busy processes never all wait at once.
-    private const double OthersPerWrite = 1.75;
+    private const double OtherWritesPerWrite = 1.75;
 
     // For how many bursts a process that has had less than its share continues without waiting.
     private const int CreditBurstsMax = 3;
@@ -26,11 +26,11 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(1);
-    private static readonly RangeOptions Local = new() { Serializable = true, KeysOnly = true };
+    private static readonly RangeOptions LocalRead = new() { Serializable = true, KeysOnly = true };
 
     private readonly Lock _lock = new();
     private Dictionary<string, Burst> _bursts = [];
-    private Dictionary<string, Burst> _older = [];
+    private Dictionary<string, Burst> _olderBursts = [];
 
     /// <summary>Records an attempt to commit.</summary>
     /// <param name="key">The key.</param>
@@ -68,15 +68,15 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
                 return false;
         }
         WaitDeadline deadline = new(time, WaitMax);
-        for (int polls = 1, quiet = 0; ; polls++)
+        for (int polls = 1, quietPolls = 0; ; polls++)
         {
             // Cancels the wait and not the delay, because a canceled delay would continue on the thread pool.
             await Task.Delay(pause, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
-            RangeResult found = await store.RangeAsync(KeyRange.Single(key), Local, cancellationToken).InPlace();
+            RangeResult found = await store.RangeAsync(KeyRange.Single(key), LocalRead, cancellationToken).InPlace();
             lock (_lock)
             {
-                quiet = burst.Observe(found.Items is [var pair] ? pair : null) ? 0 : quiet + 1;
-                if (burst.Credit < 0 && quiet < burst.Limits.QuietPolls && polls < PollsMax && !deadline.IsOver)
+                quietPolls = burst.Observe(found.Items is [var pair] ? pair : null) ? 0 : quietPolls + 1;
+                if (burst.Credit < 0 && quietPolls < burst.Limits.QuietPolls && polls < PollsMax && !deadline.IsExpired)
                     continue;
                 burst.Credit = Math.Max(0, burst.Credit);
                 return true;
@@ -88,10 +88,10 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
     {
         if (_bursts.TryGetValue(key, out Burst? burst))
             return burst;
-        burst = _older.GetValueOrDefault(key) ?? new Burst();
+        burst = _olderBursts.GetValueOrDefault(key) ?? new Burst();
         if (_bursts.Count == KeysMax)
         {
-            (_bursts, _older) = (_older, _bursts);
+            (_bursts, _olderBursts) = (_olderBursts, _bursts);
             _bursts.Clear();
         }
         return _bursts[key] = burst;
@@ -128,11 +128,11 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
         {
             long version = pair?.Version ?? 0;
             // The version decreases after a deletion or a stale read.
-            long others = Math.Max(0, version - (_version ?? version));
+            long otherWrites = Math.Max(0, version - (_version ?? version));
             _version = version;
-            if (others > 0)
-                (Credit, _contendedUntil) = (Credit + others, _number + ContendedBursts);
-            return others > 0;
+            if (otherWrites > 0)
+                (Credit, _contendedUntil) = (Credit + otherWrites, _number + ContendedBursts);
+            return otherWrites > 0;
         }
 
         public void Add(int writes, TimeSpan duration) =>
@@ -145,7 +145,7 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
         {
             // Every 4th pause is twice as long, every 16th four times, and so on. That admits processes whose round trips are far longer than ours.
             long factor = 1L << (int)(long.TrailingZeroCount(++_number) / 2);
-            (TimeSpan pause, double share) = (Clamp(Pause * factor), OthersPerWrite * _writes);
+            (TimeSpan pause, double share) = (Clamp(Pause * factor), OtherWritesPerWrite * _writes);
             Credit = Math.Min(Credit, CreditBurstsMax * share) - share;
             Reset();
             return pause;

@@ -7,57 +7,57 @@ namespace RaftKv.Coordination;
 internal sealed class KeyQueues(IKeyValueStore store, TimeProvider time)
 {
     // Limits how long a transaction blocks the others if its function is slow, or waits for another transaction.
-    private static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ReservationTimeMax = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
 
     // The last arrival for each key. Each transaction waits only for earlier ones, so there is no deadlock.
-    private readonly Dictionary<string, KeyReservation> _last = [];
+    private readonly Dictionary<string, KeyReservation> _lastReservations = [];
 
     /// <summary>Acquires the keys, or returns null if another transaction holds or awaits any of them.</summary>
     public IDisposable? TryEnter(string[] keys)
     {
         lock (_lock)
-            return keys.Any(_last.ContainsKey) ? null : Append(keys).Begin();
+            return keys.Any(_lastReservations.ContainsKey) ? null : Append(keys).Begin();
     }
 
     /// <summary>Acquires the keys after all earlier transactions that use any of them.</summary>
     public async ValueTask<IDisposable> EnterAsync(string[] keys, CancellationToken cancellationToken)
     {
-        Task[] before;
-        KeyReservation turn;
+        Task[] predecessors;
+        KeyReservation reservation;
         lock (_lock)
         {
-            before = [.. keys.Select(key => _last.GetValueOrDefault(key)?.Ended).OfType<Task>()];
-            turn = Append(keys);
+            predecessors = [.. keys.Select(key => _lastReservations.GetValueOrDefault(key)?.Ended).OfType<Task>()];
+            reservation = Append(keys);
         }
         try
         {
-            foreach (Task ended in before)
+            foreach (Task ended in predecessors)
                 await ended.WaitAsync(cancellationToken).InPlace();
-            return turn.Begin();
+            return reservation.Begin();
         }
         catch (OperationCanceledException)
         {
-            turn.Dispose();
+            reservation.Dispose();
             throw;
         }
     }
 
     private KeyReservation Append(string[] keys)
     {
-        KeyReservation turn = new(this, keys, time);
+        KeyReservation reservation = new(this, keys, time);
         foreach (string key in keys)
-            _last[key] = turn;
-        return turn;
+            _lastReservations[key] = reservation;
+        return reservation;
     }
 
-    private void End(KeyReservation turn, string[] keys, TaskCompletionSource ended)
+    private void End(KeyReservation reservation, string[] keys, TaskCompletionSource ended)
     {
         lock (_lock)
         {
-            foreach (string key in keys.Where(key => _last.GetValueOrDefault(key) == turn))
-                _last.Remove(key);
+            foreach (string key in keys.Where(key => _lastReservations.GetValueOrDefault(key) == reservation))
+                _lastReservations.Remove(key);
         }
         InlineCompletion.Complete(store, () => ended.TrySetResult());
     }
@@ -65,19 +65,20 @@ internal sealed class KeyQueues(IKeyValueStore store, TimeProvider time)
     private sealed class KeyReservation(KeyQueues queues, string[] keys, TimeProvider time) : IDisposable
     {
         private readonly TaskCompletionSource _ended = new();
-        private ITimer? _limit;
+        private ITimer? _timer;
 
         public Task Ended => _ended.Task;
 
         public KeyReservation Begin()
         {
-            _limit = time.CreateTimer(static turn => ((KeyReservation)turn!).Dispose(), this, TurnMax, Timeout.InfiniteTimeSpan);
+            _timer = time.CreateTimer(
+                static reservation => ((KeyReservation)reservation!).Dispose(), this, ReservationTimeMax, Timeout.InfiniteTimeSpan);
             return this;
         }
 
         public void Dispose()
         {
-            _limit?.Dispose();
+            _timer?.Dispose();
             queues.End(this, keys, _ended);
         }
     }

@@ -9,15 +9,15 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time, 
     private const int PauseAttemptsMax = 2;
 
     // The same as the default timeout of a lock.
-    public static readonly TimeSpan ConflictsMax = WaitOptions.Default.WaitTimeout;
+    public static readonly TimeSpan ConflictTimeout = WaitOptions.Default.WaitTimeout;
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
 
     public async ValueTask<T> RunAsync<T>(Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken)
     {
-        WaitDeadline deadline = new(time, ConflictsMax);
+        WaitDeadline deadline = new(time, ConflictTimeout);
         OptimisticTransaction attempt = new(store, cancellationToken);
-        IDisposable? turn = null;
-        List<(KeyRange Keys, bool KeysOnly)> missed = [];
+        IDisposable? reservation = null;
+        List<(KeyRange Keys, bool KeysOnly)> compactedReads = [];
         try
         {
             for (int conflicts = 0; ;)
@@ -25,14 +25,14 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time, 
                 cancellationToken.ThrowIfCancellationRequested();
                 long start = time.GetTimestamp();
                 // Prefetch the reads that failed before. A value that is dropped while the function runs is readable only as the snapshot begins.
-                await attempt.PrefetchAsync(missed).ConfigureAwait(false);
+                await attempt.PrefetchAsync(compactedReads).ConfigureAwait(false);
                 (bool hasReturned, T result) = await TryAsync(function, attempt).ConfigureAwait(false);
-                missed = [.. missed.Concat(attempt.Missed).TakeLast(PrefetchedMax)];
+                compactedReads = [.. compactedReads.Concat(attempt.CompactedReads).TakeLast(PrefetchedMax)];
                 if (hasReturned && attempt.IsReadOnly)
                     return result;
                 string[] keys = attempt.Keys;
                 OptimisticTransaction? next = null;
-                if (hasReturned && (turn ??= queues.TryEnter(keys)) is not null)
+                if (hasReturned && (reservation ??= queues.TryEnter(keys)) is not null)
                 {
                     start += await BackOffAsync(attempt, cancellationToken).ConfigureAwait(false);
                     next = await attempt.CommitAsync().ConfigureAwait(false);
@@ -42,10 +42,10 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time, 
                         return result;
                     conflicts++;
                 }
-                if (deadline.IsOver)
-                    throw TooMany(keys);
-                if (turn is null)
-                    turn = await queues.EnterAsync(keys, cancellationToken).ConfigureAwait(false);
+                if (deadline.IsExpired)
+                    throw ConflictTimeoutError(keys);
+                if (reservation is null)
+                    reservation = await queues.EnterAsync(keys, cancellationToken).ConfigureAwait(false);
                 // Pause after every second conflict. An immediate retry always beats a process that must read first, and a pause lets that process
                 // finish. Alternating avoids both starvation and constant conflicts.
                 if (conflicts % 2 == 1 && next is not null)
@@ -58,7 +58,7 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time, 
         }
         finally
         {
-            turn?.Dispose();
+            reservation?.Dispose();
         }
     }
 
@@ -96,12 +96,12 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time, 
     // A random pause of a few attempts. A longer one would miss the time in which the winner backs off.
     private TimeSpan Pause(TimeSpan attempt)
     {
-        double longest = Math.Min(Math.Max(1, attempt.TotalMilliseconds) * PauseAttemptsMax, PauseMax.TotalMilliseconds);
-        return TimeSpan.FromMilliseconds(longest * (StoreEnvironment.Draw(store) & 1023) / 1024);
+        double maxMillis = Math.Min(Math.Max(1, attempt.TotalMilliseconds) * PauseAttemptsMax, PauseMax.TotalMilliseconds);
+        return TimeSpan.FromMilliseconds(maxMillis * (StoreEnvironment.NextRandom(store) & 1023) / 1024);
     }
 
-    public static RaftKvException TooMany(string[] keys) => new(
-        $"The transaction conflicted with other writes for {ConflictsMax}, and nothing was written. It read these keys: "
+    public static RaftKvException ConflictTimeoutError(string[] keys) => new(
+        $"The transaction conflicted with other writes for {ConflictTimeout}, and nothing was written. It read these keys: "
         + $"{string.Join(", ", keys.Take(3))}. Its function must write to those keys only through the transaction.",
         WriteOutcome.NotApplied)
     {

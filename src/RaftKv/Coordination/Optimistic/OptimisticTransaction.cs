@@ -22,24 +22,24 @@ public sealed class OptimisticTransaction
     private readonly HashSet<string> _readBack = [];
 
     // The values that the previous attempt's failed commit returned. They are from this attempt's revision.
-    private readonly Dictionary<string, KeyValue?> _known = [];
+    private readonly Dictionary<string, KeyValue?> _valuesFromConflict = [];
 
     // The results of the reads that were made before the function ran. They become conditions of the commit only if the function makes the same
     // reads.
     private readonly Dictionary<(string Range, bool KeysOnly), RangeResult> _prefetched = [];
-    private readonly List<(KeyRange Keys, bool KeysOnly)> _missed = [];
-    private List<PutOperation>? _optional;
+    private readonly List<(KeyRange Keys, bool KeysOnly)> _compactedReads = [];
+    private List<PutOperation>? _optionalPuts;
     private Task<long>? _revision;
-    private bool _isOver;
+    private bool _hasEnded;
 
     internal OptimisticTransaction(IKeyValueStore store, CancellationToken cancellationToken) =>
         (_store, _cancellationToken) = (store, cancellationToken);
 
     /// <summary>Whether the snapshot's revision was compacted, so that this attempt cannot continue.</summary>
-    internal bool IsCompacted => _missed.Count > 0;
+    internal bool IsCompacted => _compactedReads.Count > 0;
 
     /// <summary>The reads that failed because the snapshot no longer had their values. Valid after <see cref="End"/>.</summary>
-    internal IReadOnlyList<(KeyRange Keys, bool KeysOnly)> Missed => _missed;
+    internal IReadOnlyList<(KeyRange Keys, bool KeysOnly)> CompactedReads => _compactedReads;
 
     internal bool IsReadOnly => _writes.Count == 0;
 
@@ -108,8 +108,8 @@ public sealed class OptimisticTransaction
                 _readBack.Add(key);
                 return written.Value is null ? null : Uncommitted(key, written.Value);
             }
-            if (_reads.TryGetValue(key, out KeyValue? known) || _known.TryGetValue(key, out known))
-                return _reads[key] = known;
+            if (_reads.TryGetValue(key, out KeyValue? cached) || _valuesFromConflict.TryGetValue(key, out cached))
+                return _reads[key] = cached;
         }
         KeyValue? pair = Single(await ReadSnapshotAsync(KeyRange.Single(key), keysOnly: false).InPlace());
         lock (_lock)
@@ -135,7 +135,7 @@ public sealed class OptimisticTransaction
     internal void End()
     {
         lock (_lock)
-            _isOver = true;
+            _hasEnded = true;
     }
 
     /// <summary>Commits the writes, unless something that was read has changed.</summary>
@@ -147,15 +147,15 @@ public sealed class OptimisticTransaction
                 ? Operation.Put(KeyRange.Bytes(write.Key), value, options)
                 : Operation.Delete(write.Key))])
             .Else([.. _reads.Keys.Select(Operation.Get)]);
-        if (_writes.Count + _optional?.Count <= Transaction.OptionalWritesMax)
-            commit = commit.Then([.. _optional!.Where(put => !_writes.ContainsKey(System.Text.Encoding.UTF8.GetString(put.Key.Span)))]);
+        if (_writes.Count + _optionalPuts?.Count <= Transaction.OptionalWritesMax)
+            commit = commit.Then([.. _optionalPuts!.Where(put => !_writes.ContainsKey(System.Text.Encoding.UTF8.GetString(put.Key.Span)))]);
         try
         {
-            if (await _store.TryCommitAsync(_ranges.Guard(commit), _cancellationToken).InPlace() is not { Succeeded: false } result)
+            if (await _store.TryCommitAsync(_ranges.AddConditions(commit), _cancellationToken).InPlace() is not { Succeeded: false } result)
                 return null;
             OptimisticTransaction next = new(_store, _cancellationToken) { _revision = Task.FromResult(result.Revision) };
             foreach ((string key, OperationResult found) in _reads.Keys.Zip(result.Results))
-                next._known[key] = Single((RangeResult)found);
+                next._valuesFromConflict[key] = Single((RangeResult)found);
             return next;
         }
         catch (FutureRevisionException)
@@ -163,12 +163,12 @@ public sealed class OptimisticTransaction
             // This error signals a conflict: a key was deleted from a range that was read. See RangeReads.
             return new OptimisticTransaction(_store, _cancellationToken);
         }
-        catch (InvalidRequestException many) when (many.Error == RequestError.TooManyOperations && _ranges.KeyCount > 0)
+        catch (InvalidRequestException tooLarge) when (tooLarge.Error == RequestError.TooManyOperations && _ranges.KeyCount > 0)
         {
-            throw new InvalidRequestException(many.Error,
+            throw new InvalidRequestException(tooLarge.Error,
                 $"The transaction is too large to commit. It writes {_writes.Count} keys, and has read {_reads.Count} single keys and "
                 + $"{_ranges.KeyCount} keys in ranges ({string.Join(", ", _ranges.Names.Take(3))}). Ranges can contain about 4,000 keys, and fewer "
-                + $"with many other reads or writes. Read a smaller range, or keep the count in a key. {many.Message}");
+                + $"with many other reads or writes. Read a smaller range, or keep the count in a key. {tooLarge.Message}");
         }
     }
 
@@ -189,7 +189,7 @@ public sealed class OptimisticTransaction
                 if (value is not null)
                     pairs.Add(Uncommitted(key, value));
             }
-            pairs.Sort(static (one, other) => one.Key.Span.SequenceCompareTo(other.Key.Span));
+            pairs.Sort(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
             return pairs;
         }
     }
@@ -216,9 +216,9 @@ public sealed class OptimisticTransaction
             revision.SetResult(found.Revision);
             return found;
         }
-        catch (Exception failed)
+        catch (Exception error)
         {
-            revision.SetException(failed);
+            revision.SetException(error);
             _ = revision.Task.Exception;
             throw;
         }
@@ -227,17 +227,22 @@ public sealed class OptimisticTransaction
     private async ValueTask<RangeResult> ReadAtAsync(KeyRange keys, bool keysOnly, Task<long> revision)
     {
         // Only an embedded store can read locally. A client's next request may reach a member that has not applied the revision yet.
-        RangeOptions then = new() { Revision = await revision.InPlace(), Serializable = StoreEnvironment.IsEmbedded(_store), KeysOnly = keysOnly };
+        RangeOptions atSnapshot = new()
+        {
+            Revision = await revision.InPlace(),
+            Serializable = StoreEnvironment.IsEmbedded(_store),
+            KeysOnly = keysOnly,
+        };
         try
         {
-            return await _store.RangeAsync(keys, then, _cancellationToken).InPlace();
+            return await _store.RangeAsync(keys, atSnapshot, _cancellationToken).InPlace();
         }
         catch (CompactedException)
         {
             lock (_lock)
             {
-                if (!_isOver)
-                    _missed.Add((keys, keysOnly));
+                if (!_hasEnded)
+                    _compactedReads.Add((keys, keysOnly));
             }
             throw;
         }
@@ -247,16 +252,18 @@ public sealed class OptimisticTransaction
     {
         ArgumentNullException.ThrowIfNull(key);
         if (options is { KeepsValue: true })
+        {
             throw new InvalidRequestException(RequestError.Contradiction,
                 "KeepsValue is not supported in an optimistic transaction. Pass the value instead.");
+        }
         lock (_lock)
         {
             RequireOpen();
-            _writes[key] = (value, options ?? (value is null ? null : KeptOptions(key)));
+            _writes[key] = (value, options ?? (value is null ? null : InheritedOptions(key)));
         }
     }
 
-    private PutOptions? KeptOptions(string key)
+    private PutOptions? InheritedOptions(string key)
     {
         if (!_reads.TryGetValue(key, out KeyValue? read) && (read = _ranges.Find(key)) is null && !_readBack.Contains(key))
             return null;
@@ -267,14 +274,16 @@ public sealed class OptimisticTransaction
     internal void WriteIfRoom(PutOperation put)
     {
         lock (_lock)
-            (_optional ??= []).Add(put);
+            (_optionalPuts ??= []).Add(put);
     }
 
     private void RequireOpen()
     {
-        if (_isOver)
+        if (_hasEnded)
+        {
             throw new InvalidOperationException(
                 "The transaction was used after its function returned. Await every read inside the function, and do not store the transaction.");
+        }
     }
 
     private static KeyValue Uncommitted(string key, byte[] value) =>

@@ -11,7 +11,7 @@ internal sealed record PendingUpdate(string Key, long Number, Func<KeyValue?, by
     private readonly ExecutionContext? _context = ExecutionContext.Capture();
 
     /// <summary>The call's exception, or null after its commit. The task never faults, because a canceled caller would not observe it.</summary>
-    public TaskCompletionSource<Exception?> Ended { get; } = new();
+    public TaskCompletionSource<Exception?> Completion { get; } = new();
 
     /// <summary>The key as the last conflict returned it. Retrying from it saves a read, and so beats the processes that must read first.</summary>
     public RangeResult? Conflict { get; set; }

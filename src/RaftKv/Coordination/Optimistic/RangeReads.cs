@@ -13,7 +13,7 @@ internal sealed class RangeReads
     // The default limit of RaftKv and etcd. A nested transaction shares it with its parent.
     private const int OperationsMax = 128;
 
-    private static readonly RangeOptions Future = new() { Revision = long.MaxValue, CountOnly = true };
+    private static readonly RangeOptions FutureRead = new() { Revision = long.MaxValue, CountOnly = true };
 
     // Both are keyed by bytes in hexadecimal, because keys need not be valid UTF-8.
     private readonly SortedDictionary<string, Compare> _ranges = new(StringComparer.Ordinal);
@@ -39,7 +39,7 @@ internal sealed class RangeReads
     public KeyValue? Find(string key) => _keys.Count > 0 && _keys.GetValueOrDefault(Hex(KeyRange.Bytes(key))) is (var pair, true) ? pair : null;
 
     /// <summary>Adds the conditions to a commit.</summary>
-    public Transaction Guard(Transaction commit)
+    public Transaction AddConditions(Transaction commit)
     {
         if (_ranges.Count == 0)
             return commit;
@@ -47,7 +47,7 @@ internal sealed class RangeReads
         int groupSize = Math.Max(1, (OperationsMax - Math.Max(compares.Length, commit.Success.Count)) / 2);
         IEnumerable<Operation> deletionChecks = _keys.Values.Select(static read => KeyRange.Single(read.Pair.Key)).Chunk(groupSize)
             .Select(static keys => Operation.Nested(
-                Transaction.When([.. keys.Select(static key => Compare.Version(key).Greater(0))]).Else(Operation.Range(keys[0], Future))));
+                Transaction.When([.. keys.Select(static key => Compare.Version(key).Greater(0))]).Else(Operation.Range(keys[0], FutureRead))));
         return new Transaction(compares, [.. commit.Success, .. deletionChecks], commit.Failure);
     }
 

@@ -21,7 +21,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
     private readonly Dictionary<string, Backlog> _backlogs = [];
     private long _arrivals;
 
-    private enum Attempt : byte
+    private enum AttemptOutcome : byte
     {
         Committed,
         Conflicted,
@@ -33,10 +33,10 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
     {
         ArgumentNullException.ThrowIfNull(key);
         cancellationToken.ThrowIfCancellationRequested();
-        WaitDeadline deadline = new(time, OptimisticRunner.ConflictsMax);
+        WaitDeadline deadline = new(time, OptimisticRunner.ConflictTimeout);
         PendingUpdate update = new(key, Interlocked.Increment(ref _arrivals), compute, deadline, cancellationToken);
         Enqueue(update);
-        if (await update.Ended.Task.WaitAsync(cancellationToken).InPlace() is { } failure)
+        if (await update.Completion.Task.WaitAsync(cancellationToken).InPlace() is { } failure)
             ExceptionDispatchInfo.Throw(failure);
     }
 
@@ -99,7 +99,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
     private async Task ReadAndCommitAsync(Backlog backlog, PendingUpdate first)
     {
         first.RestoreContext();
-        long arrived = Interlocked.Read(ref _arrivals);
+        long lastArrival = Interlocked.Read(ref _arrivals);
         long start;
         KeyValue? stored;
         try
@@ -111,21 +111,22 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
         }
         catch (Exception failure)
         {
-            End(first, failure);
+            Complete(first, failure);
             // The updates that waited for this read fail with it. Otherwise their timeouts would add up during an outage.
-            while (failure is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } && Dequeue(backlog, arrived) is { } waiting)
-                End(waiting, failure);
+            while (failure is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } && Dequeue(backlog, lastArrival) is { } waiting)
+                Complete(waiting, failure);
             return;
         }
 
         Batch batch = new() { Expected = stored };
-        List<Task<Attempt>> sent = [AttemptAsync(first, batch, isFirst: true)];
+        List<Task<AttemptOutcome>> sent = [AttemptAsync(first, batch, isFirst: true)];
         while (sent.Count < backlog.BatchSize && batch.Expected is not { Value.Length: > ComparedBytesMax } && Dequeue(backlog) is { } next)
             sent.Add(AttemptAsync(next, batch, isFirst: false));
-        Attempt[] attempts = await Task.WhenAll(sent).InPlace();
+        AttemptOutcome[] attempts = await Task.WhenAll(sent).InPlace();
 
         // One conflict usually fails the rest of the batch, so send less while another process keeps winning, or while requests are reordered.
-        (int commits, bool hasConflict) = (attempts.Count(static one => one == Attempt.Committed), attempts.Contains(Attempt.Conflicted));
+        (int commits, bool hasConflict) =
+            (attempts.Count(static attempt => attempt == AttemptOutcome.Committed), attempts.Contains(AttemptOutcome.Conflicted));
         backlog.BatchSize = Math.Clamp(hasConflict ? Math.Max(2 * commits, backlog.BatchSize / 2) : BatchGrowth * backlog.BatchSize, 1, BatchSizeMax);
         // A later update of this batch has replaced the value that the first one's conflict returned.
         if (commits > 0)
@@ -135,7 +136,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
     }
 
     // Computes and sends the update, and advances the batch's expected value, before it first yields.
-    private async Task<Attempt> AttemptAsync(PendingUpdate update, Batch batch, bool isFirst)
+    private async Task<AttemptOutcome> AttemptAsync(PendingUpdate update, Batch batch, bool isFirst)
     {
         update.RestoreContext();
         bool isComputed = false;
@@ -150,14 +151,14 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
                 update.Conflict = conflict.Results is [RangeResult found] ? found : null;
                 return Retry(update);
             }
-            End(update, null);
-            return Attempt.Committed;
+            Complete(update, null);
+            return AttemptOutcome.Committed;
         }
         catch (Exception) when (!isFirst && !isComputed)
         {
             // The function has rejected a value that may never be stored, so its exception proves nothing yet.
             _ = RecheckAsync(update);
-            return Attempt.Failed;
+            return AttemptOutcome.Failed;
         }
         catch (Exception refusal) when (!isFirst && refusal is InvalidRequestException or RaftKvException { Error: RaftKvError.FormatNotActive })
         {
@@ -166,8 +167,8 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
         }
         catch (Exception failure)
         {
-            End(update, failure);
-            return Attempt.Failed;
+            Complete(update, failure);
+            return AttemptOutcome.Failed;
         }
     }
 
@@ -180,7 +181,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
         }
         catch (Exception failure)
         {
-            End(update, failure);
+            Complete(update, failure);
         }
     }
 
@@ -191,16 +192,16 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
         return found.Items is [var pair] ? pair : null;
     }
 
-    private Attempt Retry(PendingUpdate update)
+    private AttemptOutcome Retry(PendingUpdate update)
     {
-        if (update.Deadline.IsOver)
-            End(update, OptimisticRunner.TooMany([update.Key]));
+        if (update.Deadline.IsExpired)
+            Complete(update, OptimisticRunner.ConflictTimeoutError([update.Key]));
         else
             Enqueue(update);
-        return Attempt.Conflicted;
+        return AttemptOutcome.Conflicted;
     }
 
-    private void End(PendingUpdate update, Exception? failure) => InlineCompletion.Complete(store, () => update.Ended.SetResult(failure));
+    private void Complete(PendingUpdate update, Exception? failure) => InlineCompletion.Complete(store, () => update.Completion.SetResult(failure));
 
     private sealed class Backlog(string key)
     {

@@ -17,7 +17,7 @@ internal sealed class ConsumerKey(QueueContext context, QueueKeys.Folder folder,
 
     public string Id { get; private set; } = "";
 
-    public bool Exists => _lease is { Lives: true, Ended.IsCancellationRequested: false };
+    public bool Exists => _lease is { IsAlive: true, Ended.IsCancellationRequested: false };
 
     /// <summary>The revision of the last write.</summary>
     public long Revision { get; private set; }
@@ -47,10 +47,10 @@ internal sealed class ConsumerKey(QueueContext context, QueueKeys.Folder folder,
                 await PutAsync(_lease!.Id).InPlace();
                 return;
             }
-            catch (Exception failed)
+            catch (Exception error)
             {
                 Revoke();
-                if (isRetry || failed is not RaftKvException { Error: RaftKvError.LeaseNotFound })
+                if (isRetry || error is not RaftKvException { Error: RaftKvError.LeaseNotFound })
                     throw;
             }
         }
@@ -69,7 +69,7 @@ internal sealed class ConsumerKey(QueueContext context, QueueKeys.Folder folder,
             if (Exists)
             {
                 await context.Store.TryCommitAsync(Transaction.Always(Deletion)).InPlace();
-                await ForgetAsync().InPlace();
+                await ReturnLeaseAsync().InPlace();
             }
         }
         finally
@@ -79,10 +79,10 @@ internal sealed class ConsumerKey(QueueContext context, QueueKeys.Folder folder,
     }
 
     /// <summary>Called when a transaction has applied <see cref="Deletion"/>.</summary>
-    public ValueTask ForgetAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.Leases.GiveBackAsync(lease) : default;
+    public ValueTask ReturnLeaseAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.Leases.ReturnAsync(lease) : default;
 
     /// <summary>Removes the key by revoking its lease. It does not fail, and waits for at most a second.</summary>
-    public ValueTask RevokeAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.Leases.GiveUpAsync(lease) : default;
+    public ValueTask RevokeAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.Leases.DiscardAsync(lease) : default;
 
     private void Revoke() => _ = RevokeAsync().AsTask();
 
@@ -91,7 +91,7 @@ internal sealed class ConsumerKey(QueueContext context, QueueKeys.Folder folder,
         WrittenAt = context.Now;
         string reading = hasClock ? WrittenAt.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture) : "";
         Operation count = Operation.Range(folder.Between(QueueKeys.Folder.First, Id), CountOnly);
-        Transaction put = Transaction.Always(Operation.Put(folder.Text(Id), reading, new PutOptions { Lease = lease }), count);
+        Transaction put = Transaction.Always(Operation.Put(folder.KeyText(Id), reading, new PutOptions { Lease = lease }), count);
         TransactionResult result = await context.Store.TryCommitAsync(put).InPlace()
             ?? await context.Store.TransactAsync(Transaction.Always(count)).InPlace();
         (Revision, Rank) = (result.Revision, ((RangeResult)result.Results[^1]).Count);

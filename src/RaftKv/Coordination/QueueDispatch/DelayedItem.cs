@@ -12,14 +12,14 @@ internal sealed record DelayedItem(string Id, DateTimeOffset Due, TimeSpan? Dura
     private static readonly TimeSpan ExpiryWait = TimeSpan.FromSeconds(1);
 
     public static Comparer<DelayedItem> Order { get; } = Comparer<DelayedItem>.Create(
-        static (one, other) => one.CheckAt == other.CheckAt ? string.CompareOrdinal(one.Id, other.Id) : one.CheckAt.CompareTo(other.CheckAt));
+        static (left, right) => left.CheckAt == right.CheckAt ? string.CompareOrdinal(left.Id, right.Id) : left.CheckAt.CompareTo(right.CheckAt));
 
     /// <summary>When this process checks whether the item is due, by its own clock.</summary>
     public DateTimeOffset CheckAt { get; init; } = Duration is null ? Due : Due + ExpiryWait;
 
     /// <summary>Returns null unless the claim is a delay with a due time.</summary>
-    public static DelayedItem? Of(string id, KeyValue claim) =>
-        !QueueHolds.IsRunningClaim(claim.Value.Span) && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } due } record
-            ? new(id, due, record.Detail == ClaimRecord.ForDate ? null : due - record.Since, claim.ModRevision, claim.Lease)
+    public static DelayedItem? FromClaim(string id, KeyValue claim) =>
+        !QueueConsumerKeys.IsRunningClaim(claim.Value.Span) && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } due } record
+            ? new(id, due, record.Detail == ClaimRecord.DateDetail ? null : due - record.Since, claim.ModRevision, claim.Lease)
             : null;
 }

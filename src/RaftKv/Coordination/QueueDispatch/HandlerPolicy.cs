@@ -15,7 +15,7 @@ internal sealed class HandlerPolicy(TimeProvider time)
 
     private readonly Lock _lock = new();
     private readonly HashSet<string> _skipped = [];
-    private WaitDeadline? _skipsEnd;
+    private WaitDeadline? _skipDeadline;
     private volatile WaitEntry? _suspect;
 
     public required TakeOptions Options { get; init; }
@@ -28,15 +28,15 @@ internal sealed class HandlerPolicy(TimeProvider time)
     public required Action<string, AttemptRecord> DeadLettered { get; init; }
 
     /// <summary>Whether an item may have crashed a process. Such items run one at a time, so that a second crash does not affect the rest.</summary>
-    public static bool IsSuspect(ReadyItem item) => item.Attempts?.Reason == AttemptRecord.Unfinished;
+    public static bool IsSuspect(ReadyItem item) => item.Attempts?.Reason == AttemptRecord.UnfinishedReason;
 
     public bool Accepts(ReadyItem item)
     {
         lock (_lock)
-            return !_skipped.Contains(item.Id) && !(IsSuspect(item) && _suspect is { Gone.IsCompleted: false });
+            return !_skipped.Contains(item.Id) && !(IsSuspect(item) && _suspect is { Released.IsCompleted: false });
     }
 
-    public void NoteClaim(ClaimedItem claimed) => _suspect = IsSuspect(claimed.Item) ? claimed.Claim : _suspect;
+    public void RecordClaim(ClaimedItem claimed) => _suspect = IsSuspect(claimed.Item) ? claimed.Claim : _suspect;
 
     /// <summary>Leaves an item to the other replicas for a while.</summary>
     public void Skip(string id)
@@ -44,14 +44,14 @@ internal sealed class HandlerPolicy(TimeProvider time)
         lock (_lock)
         {
             _skipped.Add(id);
-            _skipsEnd ??= new WaitDeadline(time, SkipTimeMax);
+            _skipDeadline ??= new WaitDeadline(time, SkipTimeMax);
         }
     }
 
-    public void NoteHandlerLeft()
+    public void OnHandlerLeft()
     {
         lock (_lock)
-            _skipsEnd = _skipsEnd?.Left > RestartTime ? new WaitDeadline(time, RestartTime) : _skipsEnd;
+            _skipDeadline = _skipDeadline?.Remaining > RestartTime ? new WaitDeadline(time, RestartTime) : _skipDeadline;
     }
 
     /// <summary>Ends the skips if their time has passed. Otherwise returns the time until they end.</summary>
@@ -59,10 +59,10 @@ internal sealed class HandlerPolicy(TimeProvider time)
     {
         lock (_lock)
         {
-            if (_skipsEnd?.Left is { Ticks: > 0 } left)
-                return left;
+            if (_skipDeadline?.Remaining is { Ticks: > 0 } remaining)
+                return remaining;
             _skipped.Clear();
-            _skipsEnd = null;
+            _skipDeadline = null;
             return null;
         }
     }

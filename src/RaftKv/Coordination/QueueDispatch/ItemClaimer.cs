@@ -23,11 +23,11 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
     public int Depth { get; private set; } = 1;
 
     /// <summary>Whether the last transaction has lost every item to other processes, although it had the most alternatives.</summary>
-    public bool IsCrowded { get; private set; }
+    public bool IsHighlyContended { get; private set; }
 
     public async ValueTask ReserveLeasesAsync(int count, TimeSpan timeToLive)
     {
-        if (_leases.Exists(lease => lease.TimeToLive != timeToLive || !lease.Lives || lease.Ended.IsCancellationRequested))
+        if (_leases.Exists(lease => lease.TimeToLive != timeToLive || !lease.IsAlive || lease.Ended.IsCancellationRequested))
             ReturnLeases();
         if (_leases.Count < count)
             await Task.WhenAll(Enumerable.Range(0, count - _leases.Count).Select(_ => AddLeaseAsync(timeToLive))).InPlace();
@@ -36,15 +36,15 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
     public void ReturnLeases()
     {
         foreach (HeldLease lease in _leases)
-            _ = lease.Ended.IsCancellationRequested ? context.Leases.GiveUpAsync(lease).AsTask() : context.Leases.GiveBackAsync(lease).AsTask();
+            _ = lease.Ended.IsCancellationRequested ? context.Leases.DiscardAsync(lease).AsTask() : context.Leases.ReturnAsync(lease).AsTask();
         _leases.Clear();
     }
 
     /// <summary>Makes an item a dead letter, because a consumer has lost it in its last attempt.</summary>
     public async ValueTask DeadLetterAsync(ReadyItem item)
     {
-        AttemptRecord record = new(item.Attempts!.Value.Count, item.Attempts.Value.Reason ?? AttemptRecord.Unfinished);
-        Transaction change = new(WhenReady(item), keys.DeadLetter(item.Id, record, context.Now), []);
+        AttemptRecord record = new(item.Attempts!.Value.Count, item.Attempts.Value.Reason ?? AttemptRecord.UnfinishedReason);
+        Transaction change = new(ReadyConditions(item), keys.DeadLetter(item.Id, record, context.Now), []);
         if (await context.Store.TryCommitAsync(change).InPlace() is null or { Succeeded: true })
             policy?.DeadLettered(item.Id, record);
         view.Index.Set(new ReadyItem(item.Id, Attempts: null));
@@ -52,15 +52,18 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
 
     /// <param name="items">The items to try, at least one for each consumer.</param>
     /// <param name="count">The number of consumers. Their leases must have been reserved.</param>
-    /// <param name="leaving">A key that is deleted if the last consumer gets an item.</param>
+    /// <param name="keyToDelete">A key that is deleted if the last consumer gets an item.</param>
     /// <returns>The claims in queue order, or null if the queue is paused.</returns>
-    public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyItem> items, int count, ConsumerKey? leaving)
+    public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyItem> items, int count, ConsumerKey? keyToDelete)
     {
         DateTimeOffset now = context.Now;
         byte[] value = new ClaimRecord(QueueItemState.Running, now, now + (policy?.Timeout ?? HandlerPolicy.OverdueAfter), _replica).Write();
         Operation[] chains = new Operation[count];
         for (int i = 0; i < count; i++)
-            chains[i] = Try(i, new PutOptions { Lease = _leases[i].Id }, i == count - 1 && leaving is not null ? [leaving.Deletion] : []);
+        {
+            chains[i] = BuildClaim(
+                i, new PutOptions { Lease = _leases[i].Id }, i == count - 1 && keyToDelete is not null ? [keyToDelete.Deletion] : []);
+        }
         (int Index, long Revision)[] outcomes;
         try
         {
@@ -71,28 +74,29 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
                 return null;
             outcomes = result is null ? await ReadOutcomesAsync(items, count).InPlace() : OutcomesOf(result, count);
         }
-        catch (Exception failed) when (failed is not (InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace }))
+        catch (Exception error) when (error is not (InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace }))
         {
             // Revoking the leases releases the items, even if the transaction is applied later.
-            Task revoked = Task.WhenAll(_leases.Select(lease => context.Leases.GiveUpAsync(lease).AsTask()));
+            Task revoked = Task.WhenAll(_leases.Select(lease => context.Leases.DiscardAsync(lease).AsTask()));
             _leases.Clear();
             await revoked.InPlace();
             _needsNewLeases = true;
-            if (failed is RaftKvException { Error: RaftKvError.LeaseNotFound })
+            if (error is RaftKvException { Error: RaftKvError.LeaseNotFound })
                 return [];
             throw;
         }
-        if (leaving is not null && outcomes[^1].Index < items.Count)
-            _ = leaving.ForgetAsync().AsTask();
+        if (keyToDelete is not null && outcomes[^1].Index < items.Count)
+            _ = keyToDelete.ReturnLeaseAsync().AsTask();
         return Collect(items, outcomes);
 
         // The attempt is counted together with the claim, so it counts even if the consumer crashes.
-        Operation Try(int index, PutOptions lease, Operation[] also)
+        Operation BuildClaim(int index, PutOptions lease, Operation[] extra)
         {
             (string id, AttemptRecord before) = (items[index].Id, items[index].Attempts!.Value);
             Operation[] take =
-                [Operation.Put(keys.Claims.Key(id), value, lease), Operation.Put(keys.Attempts.Key(id), before.Next().Write()), .. also];
-            return Operation.Nested(new(WhenReady(items[index]), take, index + count < items.Count ? [Try(index + count, lease, also)] : []));
+                [Operation.Put(keys.Claims.Key(id), value, lease), Operation.Put(keys.Attempts.Key(id), before.Next().Write()), .. extra];
+            return Operation.Nested(
+                new(ReadyConditions(items[index]), take, index + count < items.Count ? [BuildClaim(index + count, lease, extra)] : []));
         }
     }
 
@@ -129,9 +133,9 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
             claimed.Add(new(items[index], new WaitEntry(context.Store, context.Leases, _leases[i], keys.Claims.Key(items[index].Id), revision)));
             _leases.RemoveAt(i);
         }
-        (IsCrowded, _needsNewLeases) = (claimed.Count == 0 && Depth == DepthMax, false);
+        (IsHighlyContended, _needsNewLeases) = (claimed.Count == 0 && Depth == DepthMax, false);
         Depth = Math.Min(DepthMax, Math.Max(needed, Depth - 1));
-        claimed.Sort(static (one, other) => ReadyItem.Order.Compare(one.Item, other.Item));
+        claimed.Sort(static (left, right) => ReadyItem.Order.Compare(left.Item, right.Item));
         return claimed;
     }
 
@@ -143,7 +147,7 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
             view.Index.Set(new ReadyItem(item.Id, Attempts: null));
     }
 
-    private Compare[] WhenReady(ReadyItem item) =>
+    private Compare[] ReadyConditions(ReadyItem item) =>
     [
         Compare.Version(keys.Claims.Single(item.Id)).Equal(0),
         Compare.Version(keys.Items.Single(item.Id)).NotEqual(0),

@@ -5,7 +5,7 @@ namespace RaftKv.Coordination;
 /// <summary>Takes the items of one queue through a dispatcher. It is thread-safe.</summary>
 internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, HandlerPolicy? policy)
 {
-    private static readonly ReadOptions Local = new() { Serializable = true };
+    private static readonly ReadOptions LocalRead = new() { Serializable = true };
 
     public QueueDispatcher Dispatcher { get; } = new(context, keys, policy);
 
@@ -27,15 +27,16 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, Handle
 
     /// <summary>Gives back an item that the handler cannot read, if another replica has not tried it yet. The attempt is not counted.</summary>
     /// <returns>False if every replica has failed to read the item. The caller then still holds it.</returns>
-    public async ValueTask<bool> TryLeaveToOthersAsync(QueueItem item)
+    public async ValueTask<bool> TryReturnUnreadableAsync(QueueItem item)
     {
-        string note = keys.Attempts.Text(item.Id + QueueKeys.UnreadableNote);
-        Transaction read = Transaction.Always(Operation.Get(note), Operation.Range(keys.Handlers.All), Operation.Range(keys.Takers));
+        string noteKey = keys.Attempts.KeyText(item.Id + QueueKeys.UnreadableSuffix);
+        Transaction read = Transaction.Always(Operation.Get(noteKey), Operation.Range(keys.Handlers.All), Operation.Range(keys.LegacyConsumers));
         RangeResult[] found = [.. (await context.Store.TransactAsync(read).InPlace()).Results.Cast<RangeResult>()];
         string[] handlers = [.. found[1].Items.Select(keys.Handlers.IdOf).Where(ItemId.IsValid)];
-        string[] failed = [.. found[0].Items.SelectMany(static pair => pair.ValueText.Split('\n')).Append(Dispatcher.HandlerId).Intersect(handlers)];
-        item.Note = Operation.Put(note, string.Join('\n', failed));
-        if (failed.Length == handlers.Length && !found[2].Items.Any(ContenderKey.Is))
+        string[] failedHandlers =
+            [.. found[0].Items.SelectMany(static pair => pair.ValueText.Split('\n')).Append(Dispatcher.HandlerId).Intersect(handlers)];
+        item.WriteOnReturn = Operation.Put(noteKey, string.Join('\n', failedHandlers));
+        if (failedHandlers.Length == handlers.Length && !found[2].Items.Any(ContenderKey.Matches))
             return false;
         policy!.Skip(item.Id);
         await item.ReturnAsync().InPlace();
@@ -50,26 +51,26 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, Handle
         {
             // A value never changes, so any member that has the value may serve it.
             byte[] key = keys.Items.Key(id);
-            if ((await store.GetAsync(key, Local).InPlace() ?? await store.GetAsync(key).InPlace()) is not { } pair)
+            if ((await store.GetAsync(key, LocalRead).InPlace() ?? await store.GetAsync(key).InPlace()) is not { } pair)
                 return null;
             KeyValue? trace = policy is not null && QueueTraces.HasListeners
-                ? await store.GetAsync(keys.Attempts.Key(id + QueueKeys.TraceNote), StoreEnvironment.IsEmbedded(store) ? Local : null).InPlace()
+                ? await store.GetAsync(keys.Attempts.Key(id + QueueKeys.TraceSuffix), StoreEnvironment.IsEmbedded(store) ? LocalRead : null).InPlace()
                 : null;
             item = new QueueItem(context, keys, claimed, pair.Value, attemptsMax) { TraceContext = trace?.ValueText };
             if (policy is null || HandlerPolicy.IsSuspect(claimed.Item))
-                _ = NoteEndAsync(item);
+                _ = NotifyWhenReleasedAsync(item);
             return item;
         }
         finally
         {
             if (item is null)
-                await claimed.Claim.LeaveAsync(isAsked: false).InPlace();
+                await claimed.Claim.ReleaseAsync(needsOutcome: false).InPlace();
         }
     }
 
-    private async Task NoteEndAsync(QueueItem item)
+    private async Task NotifyWhenReleasedAsync(QueueItem item)
     {
-        await item.WaitEntry.Gone.InPlace();
+        await item.WaitEntry.Released.InPlace();
         // A handler's policy may now accept the next suspect item.
         if (policy is not null)
             Dispatcher.Wake();

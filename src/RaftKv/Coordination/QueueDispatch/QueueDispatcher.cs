@@ -31,10 +31,10 @@ internal sealed class QueueDispatcher
     private readonly QueueView _view;
     private readonly ItemClaimer _claimer;
     private readonly DelayMonitor _delays;
-    private readonly ConsumerKey _waiting;
-    private readonly ConsumerKey _handler;
+    private readonly ConsumerKey _waitingKey;
+    private readonly ConsumerKey _handlerKey;
     private int _batchMax = BatchMax;
-    private long _usedAt;
+    private long _lastUsedAt;
     private (string? Id, long Since) _firstReady;
     private bool _isStale;
     private volatile bool _isStopping;
@@ -44,20 +44,20 @@ internal sealed class QueueDispatcher
     /// <param name="policy">A hosted handler's policy, with which the loop runs until it is stopped. Otherwise the loop ends when idle.</param>
     public QueueDispatcher(QueueContext context, QueueKeys keys, HandlerPolicy? policy)
     {
-        (_context, _keys, _policy, _usedAt) = (context, keys, policy, context.Time.GetTimestamp());
+        (_context, _keys, _policy, _lastUsedAt) = (context, keys, policy, context.Time.GetTimestamp());
         _signal = new WakeSignal(context.Store, context.Time);
-        _view = new QueueView(context.Store, keys, _signal.Set, NoteConsumer);
+        _view = new QueueView(context.Store, keys, _signal.Set, OnConsumerChanged);
         _claimer = new ItemClaimer(context, keys, _view, policy);
-        _waiting = new ConsumerKey(context, keys.Waiting, hasClock: policy is null, _signal.Set);
-        _handler = new ConsumerKey(context, keys.Handlers, hasClock: true, _signal.Set);
-        _delays = new DelayMonitor(context, keys, _view, policy is null ? _waiting : _handler);
+        _waitingKey = new ConsumerKey(context, keys.Waiting, hasClock: policy is null, _signal.Set);
+        _handlerKey = new ConsumerKey(context, keys.Handlers, hasClock: true, _signal.Set);
+        _delays = new DelayMonitor(context, keys, _view, policy is null ? _waitingKey : _handlerKey);
         Consumers = new WaitingConsumers(context.Store, _signal.Set);
     }
 
     public WaitingConsumers Consumers { get; }
 
     /// <summary>The ID under which a hosted handler is registered.</summary>
-    public string HandlerId => _handler.Id;
+    public string HandlerId => _handlerKey.Id;
 
     /// <summary>Called when this process has made an item ready, so that its next claim does not pass over that item.</summary>
     public void Invalidate() => Volatile.Write(ref _isStale, true);
@@ -76,15 +76,15 @@ internal sealed class QueueDispatcher
     {
         BackgroundTrace.Suppress();
         using ReserveScope reserve = new(ReserveUse.Step);
-        while (!((_isStopping || (_policy is null && _context.Time.GetElapsedTime(_usedAt) >= IdleTime)) && Consumers.TryClose()))
+        while (!((_isStopping || (_policy is null && _context.Time.GetElapsedTime(_lastUsedAt) >= IdleTime)) && Consumers.TryClose()))
         {
             TimeSpan? pause = TimeSpan.Zero;
             try
             {
                 pause = await StepAsync().InPlace();
             }
-            catch (InvalidRequestException large)
-                when (large.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge && _batchMax > 1)
+            catch (InvalidRequestException tooLarge)
+                when (tooLarge.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge && _batchMax > 1)
             {
                 // The store has lower limits than the defaults.
                 _batchMax /= 2;
@@ -102,47 +102,48 @@ internal sealed class QueueDispatcher
         }
         _view.Dispose();
         _claimer.ReturnLeases();
-        await Task.WhenAll(_waiting.RevokeAsync().AsTask(), _handler.RevokeAsync().AsTask()).InPlace();
+        await Task.WhenAll(_waitingKey.RevokeAsync().AsTask(), _handlerKey.RevokeAsync().AsTask()).InPlace();
     }
 
-    private static TimeSpan? Earlier(TimeSpan? one, TimeSpan? other) => one is null || other < one ? other : one;
+    private static TimeSpan? Earlier(TimeSpan? first, TimeSpan? second) => first is null || second < first ? second : first;
 
-    private void NoteConsumer(WatchEvent change)
+    private void OnConsumerChanged(WatchEvent change)
     {
-        _waiting.Observe(change);
+        _waitingKey.Observe(change);
         if (change.Current is null && _keys.Handlers.FindId(change.Key.Span) is not null)
-            _policy?.NoteHandlerLeft();
+            _policy?.OnHandlerLeft();
     }
 
     // Only a new consumer ends the pause early, because the failure itself may have set the signal.
     private async ValueTask PauseAfterFailureAsync()
     {
-        for (WaitDeadline pause = new(_context.Time, RetryInterval); !_isStopping && Consumers.Count == 0 && pause.Left is { Ticks: > 0 } left;)
-            await _signal.WaitAsync(left).InPlace();
+        for (WaitDeadline pause = new(_context.Time, RetryInterval); !_isStopping && Consumers.Count == 0
+            && pause.Remaining is { Ticks: > 0 } remaining;)
+            await _signal.WaitAsync(remaining).InPlace();
     }
 
     // Returns how long to wait for a signal: zero to continue immediately, or null for no limit.
     private async ValueTask<TimeSpan?> StepAsync()
     {
         _view.Update();
-        List<Consumer> batch = Consumers.First(_batchMax);
+        List<Consumer> batch = Consumers.PeekBatch(_batchMax);
         Consumer[] expired = Consumers.Expired;
         if (batch.Count == 0)
         {
             _claimer.ReturnLeases();
-            await _waiting.DeleteAsync().InPlace();
+            await _waitingKey.DeleteAsync().InPlace();
             if (_policy is null)
                 return IdleTime;
         }
-        _usedAt = _context.Time.GetTimestamp();
-        TimeSpan timeToLive = _policy?.Options.TimeToLive ?? batch[0].Terms.TimeToLive;
+        _lastUsedAt = _context.Time.GetTimestamp();
+        TimeSpan timeToLive = _policy?.Options.TimeToLive ?? batch[0].ClaimOptions.TimeToLive;
         TimeSpan? nextSkipEnd = _policy?.ExpireSkips();
         if (Interlocked.Exchange(ref _isStale, false))
             await CatchUpAsync(timeToLive).InPlace();
         (List<ReadyItem> items, TimeSpan? stallEnd) = await SelectAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
-        if (_policy is not null && !_handler.Exists)
-            await _handler.WriteAsync(timeToLive, _view.Revision).InPlace();
-        bool hasEndedDelays = await _delays.EndDueAsync(timeToLive, _batchMax, isUrgent: expired.Length > 0).InPlace();
+        if (_policy is not null && !_handlerKey.Exists)
+            await _handlerKey.WriteAsync(timeToLive, _view.Revision).InPlace();
+        bool hasEndedDelays = await _delays.ReleaseDueItemsAsync(timeToLive, _batchMax, isUrgent: expired.Length > 0).InPlace();
         if (hasEndedDelays)
             (items, stallEnd) = await SelectAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
 
@@ -152,8 +153,8 @@ internal sealed class QueueDispatcher
             return TimeSpan.Zero;
         else if (expired.Length > 0)
             await ExpireAsync(expired, timeToLive).InPlace();
-        else if (batch.Count > 0 && !_waiting.Exists)
-            await _waiting.WriteAsync(timeToLive, _view.Revision).InPlace();
+        else if (batch.Count > 0 && !_waitingKey.Exists)
+            await _waitingKey.WriteAsync(timeToLive, _view.Revision).InPlace();
         else
         {
             await _claimer.ReserveLeasesAsync(Math.Min(batch.Count, IdleLeasesMax), timeToLive).InPlace();
@@ -166,24 +167,24 @@ internal sealed class QueueDispatcher
     // item stays ready, those processes may have crashed. Each further StallTime then doubles the number of processes that try that item.
     private async ValueTask<(List<ReadyItem> Items, TimeSpan? StallEnd)> SelectAsync(int consumers, bool mayDefer)
     {
-        int ahead = mayDefer && _waiting.Exists && _waiting.Rank >= RacersMax ? (int)_waiting.Rank : 0;
+        int waitersAhead = mayDefer && _waitingKey.Exists && _waitingKey.Rank >= RacersMax ? (int)_waitingKey.Rank : 0;
         int count = Math.Max(1, consumers * Math.Min(_claimer.Depth, _batchMax));
-        List<ReadyItem> items = await _view.FindAsync(ahead + count, _batchMax, _policy is null ? null : _policy.Accepts).InPlace();
+        List<ReadyItem> items = await _view.FindAsync(waitersAhead + count, _batchMax, _policy is null ? null : _policy.Accepts).InPlace();
         if (_view.IsPaused || items.Count == 0)
             return ([], null);
         if (_policy is not null && items.Find(HandlerPolicy.IsSuspect) is { } suspect)
             items.RemoveAll(item => item != suspect && HandlerPolicy.IsSuspect(item));
-        if (ahead == 0)
+        if (waitersAhead == 0)
             return (items, null);
         if (_firstReady.Id != items[0].Id)
             _firstReady = (items[0].Id, _context.Time.GetTimestamp());
-        TimeSpan left = (StallTime * BitOperations.Log2((uint)ahead)) - _context.Time.GetElapsedTime(_firstReady.Since);
-        return left > TimeSpan.Zero ? ([.. items.Skip(ahead)], left) : ([.. items.Take(count)], null);
+        TimeSpan remaining = (StallTime * BitOperations.Log2((uint)waitersAhead)) - _context.Time.GetElapsedTime(_firstReady.Since);
+        return remaining > TimeSpan.Zero ? ([.. items.Skip(waitersAhead)], remaining) : ([.. items.Take(count)], null);
     }
 
     private async ValueTask ClaimAsync(List<Consumer> batch, List<ReadyItem> items)
     {
-        (TimeSpan timeToLive, int? attemptsMax) = batch[0].Terms;
+        (TimeSpan timeToLive, int? attemptsMax) = batch[0].ClaimOptions;
         if (items.Find(item => item.Attempts?.Count >= attemptsMax) is { } exhausted)
         {
             await _claimer.DeadLetterAsync(exhausted).InPlace();
@@ -197,33 +198,33 @@ internal sealed class QueueDispatcher
         {
             if (batch.Count == 0)
                 return;
-            ConsumerKey? leaving = _waiting.Exists && batch.Count == Consumers.Count ? _waiting : null;
-            claimed = await _claimer.ClaimAsync(items[..Math.Min(items.Count, batch.Count * _claimer.Depth)], batch.Count, leaving).InPlace();
+            ConsumerKey? keyToDelete = _waitingKey.Exists && batch.Count == Consumers.Count ? _waitingKey : null;
+            claimed = await _claimer.ClaimAsync(items[..Math.Min(items.Count, batch.Count * _claimer.Depth)], batch.Count, keyToDelete).InPlace();
             if (_policy is not null)
-                claimed?.ForEach(_policy.NoteClaim);
+                claimed?.ForEach(_policy.RecordClaim);
         }
         finally
         {
             Consumers.EndClaim(batch, claimed ?? []);
         }
         // The view has missed a pause or many claims. Catching up also gives this process a rank, which spreads a crowd over different items.
-        if (claimed is null || _claimer.IsCrowded)
+        if (claimed is null || _claimer.IsHighlyContended)
             Invalidate();
     }
 
     // A consumer gets null only from a view that is at least as new as its timeout.
     private async ValueTask ExpireAsync(Consumer[] expired, TimeSpan timeToLive)
     {
-        Consumer[] done = Array.FindAll(expired, static consumer => consumer.HasCurrentView);
-        if (done.Length == 0)
+        Consumer[] timedOut = Array.FindAll(expired, static consumer => consumer.HasCurrentView);
+        if (timedOut.Length == 0)
         {
             await CatchUpAsync(timeToLive).InPlace();
             Array.ForEach(expired, static consumer => consumer.HasCurrentView = true);
             return;
         }
-        if (done.Length == Consumers.Count)
-            await _waiting.DeleteAsync().InPlace();
-        Array.ForEach(done, consumer => Consumers.Complete(consumer, claimed: null));
+        if (timedOut.Length == Consumers.Count)
+            await _waitingKey.DeleteAsync().InPlace();
+        Array.ForEach(timedOut, consumer => Consumers.Complete(consumer, claimed: null));
     }
 
     // A watch does not report that nothing has changed. So this writes a watched key, and waits until the watch reports that write.
@@ -233,12 +234,12 @@ internal sealed class QueueDispatcher
         _view.Update();
         if ((items.Count == 0 && _view.Index.Ready.Count == 0) || _view.Revision == 0 || _view.Revision >= items.Revision)
             return;
-        await _waiting.WriteAsync(timeToLive, items.Revision).InPlace();
+        await _waitingKey.WriteAsync(timeToLive, items.Revision).InPlace();
         WaitDeadline deadline = new(_context.Time, RetryInterval);
         for (_view.Update(); _view.Revision != 0 && _view.Revision < items.Revision; _view.Update())
         {
-            if (deadline.Left is { Ticks: > 0 } left)
-                await _signal.WaitAsync(left).InPlace();
+            if (deadline.Remaining is { Ticks: > 0 } remaining)
+                await _signal.WaitAsync(remaining).InPlace();
             else
                 _view.Reset();
         }

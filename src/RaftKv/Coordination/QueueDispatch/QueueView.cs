@@ -18,13 +18,13 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
     private const int ReadyMax = 2048;
 
     // The items that consumers of earlier releases hold. Their completions can leave records behind.
-    private readonly HashSet<string> _heldByOlder = [];
+    private readonly HashSet<string> _legacyClaims = [];
     private readonly Dictionary<string, Changes> _changes = [];
     private QueueWatch? _watch;
     private int _pageSize = PageSizeMin;
 
     // The index has every ready item whose ID sorts before this one.
-    private string _unread = QueueKeys.Folder.First;
+    private string _firstUnreadId = QueueKeys.Folder.First;
 
     [Flags]
     private enum Changes
@@ -46,8 +46,8 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
     public void Reset()
     {
         _watch?.Dispose();
-        (_watch, Index, Revision, _unread, _pageSize) = (null, new(), 0, QueueKeys.Folder.First, PageSizeMin);
-        _heldByOlder.Clear();
+        (_watch, Index, Revision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeys.Folder.First, PageSizeMin);
+        _legacyClaims.Clear();
     }
 
     public void Dispose() => Reset();
@@ -62,7 +62,7 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
                 if (change.Revision != Revision)
                     EndRevision();
                 Revision = change.Revision;
-                Note(change);
+                RecordChange(change);
             }
             EndRevision();
         }
@@ -83,21 +83,21 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
             List<ReadyItem> found = [];
             foreach (ReadyItem item in Index.Ready)
             {
-                if (found.Count == count || string.CompareOrdinal(item.Position, _unread) >= 0)
+                if (found.Count == count || string.CompareOrdinal(item.Position, _firstUnreadId) >= 0)
                     break;
                 if (accepts?.Invoke(item) != false)
                     found.Add(item);
             }
             if (found.Exists(static item => item.Attempts is null))
                 await ReadRecordsAsync([.. Index.Ready.Where(static item => item.Attempts is null).Take(batchMax)]).InPlace();
-            else if (found.Count < count && _unread != QueueKeys.Folder.End)
+            else if (found.Count < count && _firstUnreadId != QueueKeys.Folder.End)
                 await ReadPageAsync().InPlace();
             else
                 return found;
         }
     }
 
-    private void Note(WatchEvent change)
+    private void RecordChange(WatchEvent change)
     {
         if (keys.Items.FindId(change.Key.Span) is { } item)
         {
@@ -108,7 +108,7 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
         {
             _changes[claimed] = _changes.GetValueOrDefault(claimed) | (change.Current is null ? Changes.ClaimDeleted : Changes.ClaimPut);
             if (change.Current is { } claim)
-                NoteClaim(claimed, claim);
+                RecordClaim(claimed, claim);
         }
         else if (change.Key.Span.SequenceEqual(keys.Paused.Start.Span))
         {
@@ -120,13 +120,13 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
         }
     }
 
-    private void NoteClaim(string id, KeyValue claim)
+    private void RecordClaim(string id, KeyValue claim)
     {
         Index.Remove(id);
-        if (DelayedItem.Of(id, claim) is { } delayed)
+        if (DelayedItem.FromClaim(id, claim) is { } delayed)
             Index.Set(delayed);
         else if (claim.Value.IsEmpty && ClaimRecord.Read(claim).State == QueueItemState.Running)
-            _heldByOlder.Add(id);
+            _legacyClaims.Add(id);
     }
 
     // The changes of one revision are judged together. A deleted claim, for example, makes an item ready unless the item was deleted too.
@@ -137,15 +137,15 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
             if ((changes & Changes.ClaimPut) != 0)
                 continue;
             Index.Remove(id);
-            bool wasHeldByOlder = _heldByOlder.Remove(id);
-            if (string.CompareOrdinal(id, _unread) >= 0 || (changes == (Changes.ItemDeleted | Changes.ClaimDeleted) && !wasHeldByOlder))
+            bool hadLegacyClaim = _legacyClaims.Remove(id);
+            if (string.CompareOrdinal(id, _firstUnreadId) >= 0 || (changes == (Changes.ItemDeleted | Changes.ClaimDeleted) && !hadLegacyClaim))
                 continue;
             if (changes != Changes.ItemPut)
                 Index.Set(new ReadyItem(id, Attempts: null));
             else if (Index.Ready.Count < ReadyMax)
                 Index.Set(ReadyItem.NeverDelivered(id));
             else
-                _unread = id;
+                _firstUnreadId = id;
         }
         _changes.Clear();
     }
@@ -154,42 +154,43 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
     {
         QueueKeys.Folder[] folders = [keys.Items, keys.Claims, keys.Attempts];
         IEnumerable<Operation> reads = folders.Select(folder => Operation.Range(
-            folder.Between(_unread, QueueKeys.Folder.End), new RangeOptions { Limit = _pageSize, KeysOnly = folder != keys.Claims }));
+            folder.Between(_firstUnreadId, QueueKeys.Folder.End), new RangeOptions { Limit = _pageSize, KeysOnly = folder != keys.Claims }));
         TransactionResult read = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keys.Paused)])).InPlace();
         RangeResult[] pages = [.. read.Results.Cast<RangeResult>()];
         // Before this ID, the pages have all keys of every item.
-        string end = folders.Zip(pages, static (folder, page) => page.More ? QueueKeys.OwnerOf(folder.IdOf(page.Items[^1])) : QueueKeys.Folder.End)
+        string end = folders.Zip(pages, static (folder, page) => page.More ? QueueKeys.ItemIdOf(folder.IdOf(page.Items[^1])) : QueueKeys.Folder.End)
             .Min(StringComparer.Ordinal)!;
         HashSet<string> items = [.. pages[0].Items.Select(keys.Items.IdOf)];
         Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keys.Claims.IdOf);
         HashSet<string> records = [.. pages[2].Items.Select(keys.Attempts.IdOf)];
-        foreach (string id in items.Union(claims.Keys).Union(records.Select(QueueKeys.OwnerOf)))
+        foreach (string id in items.Union(claims.Keys).Union(records.Select(QueueKeys.ItemIdOf)))
         {
             if (string.CompareOrdinal(id, end) >= 0 || !ItemId.IsValid(id))
                 continue;
             if (items.Contains(id) && claims.TryGetValue(id, out KeyValue? claim))
-                NoteClaim(id, claim);
-            else if (items.Contains(id) && !records.Contains(id) && !records.Contains(id + QueueKeys.DateNote))
+                RecordClaim(id, claim);
+            else if (items.Contains(id) && !records.Contains(id) && !records.Contains(id + QueueKeys.DateSuffix))
                 Index.Set(ReadyItem.NeverDelivered(id));
             else
                 Index.Set(new ReadyItem(id, Attempts: null));
         }
-        (_unread, _pageSize) = (end, Math.Min(2 * _pageSize, PageSizeMax));
+        (_firstUnreadId, _pageSize) = (end, Math.Min(2 * _pageSize, PageSizeMax));
         if (_watch is null)
-            (Revision, IsPaused, _watch) = (read.Revision, pages[3].Count > 0, new QueueWatch(store, keys.Watched, read.Revision, wake));
+            (Revision, IsPaused, _watch) = (read.Revision, pages[3].Count > 0, new QueueWatch(store, keys.WatchedRange, read.Revision, wake));
     }
 
     // Also deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.
-    private async ValueTask ReadRecordsAsync(ReadyItem[] unknown)
+    private async ValueTask ReadRecordsAsync(ReadyItem[] unreadItems)
     {
-        RangeOptions count = new() { CountOnly = true };
-        Operation[] reads = [.. unknown.SelectMany(item => (Operation[])
+        RangeOptions countOnly = new() { CountOnly = true };
+        Operation[] reads = [.. unreadItems.SelectMany(item => (Operation[])
         [
-            Operation.Range(keys.Items.Single(item.Id), count), Operation.Range(keys.Claims.Single(item.Id)), Operation.Range(keys.Records(item.Id)),
+            Operation.Range(keys.Items.Single(item.Id), countOnly), Operation.Range(keys.Claims.Single(item.Id)),
+            Operation.Range(keys.Records(item.Id)),
         ])];
         TransactionResult read = await store.TransactAsync(Transaction.Always(reads)).InPlace();
         List<Operation> cleanup = [];
-        foreach (((string id, _, _), RangeResult[] found) in unknown.Zip(read.Results.Cast<RangeResult>().Chunk(3)))
+        foreach (((string id, _, _), RangeResult[] found) in unreadItems.Zip(read.Results.Cast<RangeResult>().Chunk(3)))
         {
             Index.Remove(id);
             KeyValue? record = found[2].Items.FirstOrDefault(pair => keys.Attempts.IdOf(pair) == id);
@@ -199,8 +200,8 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
                     cleanup.Add(Operation.Nested(Transaction.When(Compare.Version(keys.Items.Single(id)).Equal(0)).Then(keys.Remove(id))));
             }
             else if (found[1].Items is [var claim])
-                NoteClaim(id, claim);
-            else if (found[2].Items.Any(pair => keys.Attempts.IdOf(pair) == id + QueueKeys.DateNote) && ItemId.DueTimeOf(id) is { } due)
+                RecordClaim(id, claim);
+            else if (found[2].Items.Any(pair => keys.Attempts.IdOf(pair) == id + QueueKeys.DateSuffix) && ItemId.DueTimeOf(id) is { } due)
                 Index.Set(new DelayedItem(id, due));
             else
                 Index.Set(new ReadyItem(id, AttemptRecord.Read(record), record?.ModRevision ?? 0));

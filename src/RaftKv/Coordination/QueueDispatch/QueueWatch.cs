@@ -18,10 +18,10 @@ internal sealed class QueueWatch : IDisposable
     private long _pendingBytes;
     private volatile bool _hasEnded;
 
-    public QueueWatch(IKeyValueStore store, KeyRange range, long seen, Action wake)
+    public QueueWatch(IKeyValueStore store, KeyRange range, long afterRevision, Action wake)
     {
         _store = store;
-        _ = RunAsync(range, seen, wake);
+        _ = RunAsync(range, afterRevision, wake);
     }
 
     public bool HasEnded => _hasEnded;
@@ -40,12 +40,12 @@ internal sealed class QueueWatch : IDisposable
 
     private static long SizeOf(WatchBatch batch) => batch.Events.Sum(static change => (long)change.Key.Length + (change.Current?.Value.Length ?? 0));
 
-    private async Task RunAsync(KeyRange range, long seen, Action wake)
+    private async Task RunAsync(KeyRange range, long afterRevision, Action wake)
     {
         try
         {
             IAsyncEnumerator<WatchBatch> changes =
-                _store.WatchAsync(range, new WatchOptions { FromRevision = seen + 1 }, _stop.Token).GetAsyncEnumerator(_stop.Token);
+                _store.WatchAsync(range, new WatchOptions { FromRevision = afterRevision + 1 }, _stop.Token).GetAsyncEnumerator(_stop.Token);
             try
             {
                 while (await changes.MoveNextAsync().InPlace() && Interlocked.Add(ref _pendingBytes, SizeOf(changes.Current)) < PendingBytesMax)
@@ -59,9 +59,11 @@ internal sealed class QueueWatch : IDisposable
                 await changes.DisposeAsync().InPlace();
             }
         }
-        catch (Exception failed)
+        catch (Exception failure)
         {
-            Failure = failed is ObjectDisposedException closed ? ChangeWait.Closed(closed) : failed is CompactedException ? null : failed;
+            Failure = failure is ObjectDisposedException closed
+                ? ChangeWait.StoreClosedError(closed)
+                : failure is CompactedException ? null : failure;
         }
         _hasEnded = true;
         wake();

@@ -214,11 +214,11 @@ public sealed class Queues
     public async ValueTask<QueueItem?> TakeAsync(string name, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        WaitOptions how = options ?? WaitOptions.Default;
-        int? attemptsMax = (how as TakeOptions)?.AttemptsMax;
-        HoldRules.Check(how);
+        WaitOptions waitOptions = options ?? WaitOptions.Default;
+        int? attemptsMax = (waitOptions as TakeOptions)?.AttemptsMax;
+        HoldRules.Check(waitOptions);
         HoldRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
-        WaitDeadline deadline = new(_context.Time, how.WaitTimeout);
+        WaitDeadline deadline = new(_context.Time, waitOptions.WaitTimeout);
         while (true)
         {
             if (!_consumers.TryGetValue(name, out QueueConsumer? consumer))
@@ -227,7 +227,7 @@ public sealed class Queues
                     continue;
                 _ = DispatchAsync(name, consumer);
             }
-            if (await consumer.TakeAsync(how, deadline, cancellationToken).InPlace() is (var item, IsClosed: false))
+            if (await consumer.TakeAsync(waitOptions, deadline, cancellationToken).InPlace() is (var item, IsClosed: false))
                 return item;
             _consumers.TryRemove(new(name, consumer));
         }
@@ -288,19 +288,19 @@ public sealed class Queues
     {
         QueueKeys keys = new(name);
         // Later dead letters are ignored, so that the enumeration ends even while items keep failing.
-        long start = 0;
-        for (KeyRange? rest = keys.DeadLetters.All; rest is not null;)
+        long startRevision = 0;
+        for (KeyRange? remaining = keys.DeadLetters.All; remaining is not null;)
         {
-            RangeOptions next = new() { Limit = DeadLettersPerPage, ModRevisionMax = start };
-            RangeResult page = await _store.RangeAsync(rest, next, cancellationToken).ConfigureAwait(false);
-            start = start == 0 ? page.Revision : start;
+            RangeOptions pageOptions = new() { Limit = DeadLettersPerPage, ModRevisionMax = startRevision };
+            RangeResult page = await _store.RangeAsync(remaining, pageOptions, cancellationToken).ConfigureAwait(false);
+            startRevision = startRevision == 0 ? page.Revision : startRevision;
             foreach (KeyValue record in page.Items)
             {
                 string id = keys.DeadLetters.IdOf(record);
                 if (ItemId.IsValid(id) && await _store.GetAsync(keys.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
                     yield return new DeadLetter(id, item.Value, AttemptRecord.Read(record));
             }
-            rest = page.More ? rest.After(page.Items[^1].Key) : null;
+            remaining = page.More ? remaining.After(page.Items[^1].Key) : null;
         }
     }
 

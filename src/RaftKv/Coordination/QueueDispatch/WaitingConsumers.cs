@@ -51,10 +51,10 @@ internal sealed class WaitingConsumers(IKeyValueStore store, Action wake)
     }
 
     /// <summary>Returns the oldest consumers that have the same options.</summary>
-    public List<Consumer> First(int countMax)
+    public List<Consumer> PeekBatch(int countMax)
     {
         lock (_lock)
-            return [.. _waiting.TakeWhile(next => next.Terms == _waiting.First!.Value.Terms).Take(countMax)];
+            return [.. _waiting.TakeWhile(next => next.ClaimOptions == _waiting.First!.Value.ClaimOptions).Take(countMax)];
     }
 
     /// <summary>Defers the cancellation of consumers until <see cref="EndClaim"/>, and drops those that are already canceled.</summary>
@@ -102,10 +102,10 @@ internal sealed class WaitingConsumers(IKeyValueStore store, Action wake)
         using CancellationTokenRegistration cancel = consumer.Token.UnsafeRegister(state => Cancel((Consumer)state!), consumer);
         if (deadline.Timeout != Timeout.InfiniteTimeSpan)
         {
-            while (!deadline.IsOver && !consumer.Task.IsCompleted)
+            while (!deadline.IsExpired && !consumer.Task.IsCompleted)
             {
                 wake();
-                await deadline.UntilAsync(late => new ValueTask(consumer.Task.WaitAsync(late)), CancellationToken.None).InPlace();
+                await deadline.WaitAsync(timeoutToken => new ValueTask(consumer.Task.WaitAsync(timeoutToken)), CancellationToken.None).InPlace();
             }
             lock (_lock)
                 _expired.Add(consumer);
@@ -135,7 +135,7 @@ internal sealed class WaitingConsumers(IKeyValueStore store, Action wake)
 
     internal sealed class Consumer(WaitOptions options, CancellationToken token) : TaskCompletionSource<ClaimedItem?>
     {
-        public (TimeSpan TimeToLive, int? AttemptsMax) Terms { get; } = (options.TimeToLive, (options as TakeOptions)?.AttemptsMax);
+        public (TimeSpan TimeToLive, int? AttemptsMax) ClaimOptions { get; } = (options.TimeToLive, (options as TakeOptions)?.AttemptsMax);
 
         public CancellationToken Token => token;
 

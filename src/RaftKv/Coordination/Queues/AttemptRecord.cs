@@ -6,7 +6,7 @@ namespace RaftKv.Coordination;
 internal readonly record struct AttemptRecord(int Count, string? Reason)
 {
     /// <summary>The reason that is stored for an attempt that has ended without one.</summary>
-    public const string Unfinished = "The last attempt did not finish: its consumer crashed, was shut down or released the item.";
+    public const string UnfinishedReason = "The last attempt did not finish: its consumer crashed, was shut down or released the item.";
 
     private const int ReasonLengthMax = 500;
 

@@ -7,16 +7,16 @@ namespace RaftKv.Coordination;
 /// <param name="State">The item's state.</param>
 /// <param name="Since">When the item entered the state, by the writer's clock.</param>
 /// <param name="Until">When a delayed item is due, or when a running attempt is overdue.</param>
-/// <param name="Detail">The replica that runs the item, or <see cref="ForDate"/>.</param>
+/// <param name="Detail">The replica that runs the item, or <see cref="DateDetail"/>.</param>
 internal readonly record struct ClaimRecord(QueueItemState State, DateTimeOffset? Since, DateTimeOffset? Until = null, string? Detail = null)
 {
     /// <summary>Marks a delay for which the producer has given a date instead of a duration.</summary>
-    public const string ForDate = "date";
+    public const string DateDetail = "date";
 
     private static readonly string[] States = ["running", "delayed", "dead"];
 
     public static ClaimRecord Read(KeyValue claim) =>
-        claim.ValueText.Split(' ', 4) is [var word, var since, var until, var detail] && Array.IndexOf(States, word) is >= 0 and var state
+        claim.ValueText.Split(' ', 4) is [var stateName, var since, var until, var detail] && Array.IndexOf(States, stateName) is >= 0 and var state
             ? new((QueueItemState)state, ReadTime(since), ReadTime(until), detail)
             : new(claim.Lease == 0 ? QueueItemState.Dead : ExpiryLeaseIds.Contains(claim.Lease) ? QueueItemState.Delayed : QueueItemState.Running,
                 Since: null);

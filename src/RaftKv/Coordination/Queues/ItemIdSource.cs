@@ -14,7 +14,7 @@ internal sealed class ItemIdSource(IKeyValueStore store)
     /// <param name="due">When the item was first due.</param>
     public string Next(long revision, DateTimeOffset? due)
     {
-        long random = StoreEnvironment.Draw(store);
+        long random = StoreEnvironment.NextRandom(store);
         lock (_lock)
         {
             _last = (ulong)revision > _last >> 64

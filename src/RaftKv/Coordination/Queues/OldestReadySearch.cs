@@ -26,28 +26,28 @@ internal sealed class OldestReadySearch(IKeyValueStore store)
         string? split = _splits.GetValueOrDefault(keys.Name);
         Page[] first = await ReadAsync(keys, Bounds(QueueKeys.Folder.First, split, QueueKeys.Folder.End), FirstKeys, cancellationToken).InPlace();
         Stack<Page> pages = new(Enumerable.Reverse(first));
-        string? ready = null;
-        while (ready is null && pages.TryPop(out Page? page))
+        string? readyId = null;
+        while (readyId is null && pages.TryPop(out Page? page))
         {
-            ready = page.Ready;
-            if (ready is not null || page.ReadUpTo is not { } last)
+            readyId = page.FirstReadyId;
+            if (readyId is not null || page.ReadUpTo is not { } last)
                 continue;
-            Page[] halves = await ReadAsync(keys, Bounds(last + '\0', Middle(last, page), page.End), FewKeys, cancellationToken).InPlace();
+            Page[] halves = await ReadAsync(keys, Bounds(last + '\0', MidpointId(last, page), page.End), FewKeys, cancellationToken).InPlace();
             foreach (Page half in Enumerable.Reverse(halves))
                 pages.Push(half);
         }
 
         if (first.Sum(static page => page.Claims) < PageSize)
             _splits.TryRemove(keys.Name, out _);
-        else if (string.CompareOrdinal(ready, split) > 0)
-            _splits[keys.Name] = ready!;
-        return ready;
+        else if (string.CompareOrdinal(readyId, split) > 0)
+            _splits[keys.Name] = readyId!;
+        return readyId;
     }
 
     private static string[] Bounds(string from, string? split, string end) => split is null ? [from, end] : [from, split, end];
 
     // Returns the ID halfway through the unread part of a range, or null if that part cannot be split. It is then read page by page.
-    private static string? Middle(string last, Page page)
+    private static string? MidpointId(string last, Page page)
     {
         if (!ItemId.IsValid(last))
             return null;
@@ -63,7 +63,8 @@ internal sealed class OldestReadySearch(IKeyValueStore store)
         Operation[] reads = [.. bounds.Zip(bounds.Skip(1))
             .SelectMany(range => folders.Select(folder => Operation.Range(folder.Between(range.First, range.Second), options)))];
         TransactionResult found = await store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
-        return [.. found.Results.Cast<RangeResult>().Chunk(folders.Length).Select((read, at) => ToPage(keys, read, bounds[at + 1], found.Revision))];
+        return [.. found.Results.Cast<RangeResult>().Chunk(folders.Length).Select(
+            (read, index) => ToPage(keys, read, bounds[index + 1], found.Revision))];
     }
 
     private static Page ToPage(QueueKeys keys, RangeResult[] read, string end, long revision)
@@ -80,5 +81,5 @@ internal sealed class OldestReadySearch(IKeyValueStore store)
     }
 
     // ReadUpTo is null if the rest of the range, up to End, need not be searched.
-    private sealed record Page(string? Ready, string? ReadUpTo, string End, long Claims, long Revision);
+    private sealed record Page(string? FirstReadyId, string? ReadUpTo, string End, long Claims, long Revision);
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Coordination;
 /// <param name="Leases">The pool of the consumers' leases.</param>
 internal sealed record QueueContext(IKeyValueStore Store, TimeProvider Time, LeasePool Leases)
 {
-    private readonly TimeProvider _wallClock = StoreEnvironment.GivenLeaseTimeOf(Store) ?? Time;
+    private readonly TimeProvider _wallClock = StoreEnvironment.CustomLeaseTimeOf(Store) ?? Time;
 
     public ItemIdSource Ids { get; } = new(Store);
 

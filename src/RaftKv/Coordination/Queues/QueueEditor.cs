@@ -7,8 +7,8 @@ namespace RaftKv.Coordination;
 /// <summary>Pauses one queue, and retries or deletes its items, for callers that do not hold those items.</summary>
 internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
 {
-    private const string Restarted = "The attempt was canceled, because an immediate retry was requested.";
-    private const int RequeuedAtOnce = 64;
+    private const string RestartedReason = "The attempt was canceled, because an immediate retry was requested.";
+    private const int RequeueBatchSize = 64;
 
     public async ValueTask SetPausedAsync(bool isPaused, CancellationToken cancellationToken)
     {
@@ -24,13 +24,13 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         ArgumentNullException.ThrowIfNull(id);
-        if (!ItemId.IsValid(id) || await transaction.ReadAsync(keys.Items.Text(id)).InPlace() is null)
+        if (!ItemId.IsValid(id) || await transaction.ReadAsync(keys.Items.KeyText(id)).InPlace() is null)
             return false;
-        transaction.Delete(keys.Items.Text(id));
-        transaction.Delete(keys.Claims.Text(id));
-        transaction.Delete(keys.DeadLetters.Text(id));
-        foreach (string ending in (string[])["", QueueKeys.DateNote, QueueKeys.TraceNote, QueueKeys.UnreadableNote])
-            transaction.Delete(keys.Attempts.Text(id + ending));
+        transaction.Delete(keys.Items.KeyText(id));
+        transaction.Delete(keys.Claims.KeyText(id));
+        transaction.Delete(keys.DeadLetters.KeyText(id));
+        foreach (string suffix in (string[])["", QueueKeys.DateSuffix, QueueKeys.TraceSuffix, QueueKeys.UnreadableSuffix])
+            transaction.Delete(keys.Attempts.KeyText(id + suffix));
         return true;
     }
 
@@ -38,7 +38,7 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
     {
         ArgumentNullException.ThrowIfNull(id);
         return ItemId.IsValid(id)
-            ? Operation.Nested(WhenIn(keys.Items, id).Then(keys.Remove(id)))
+            ? Operation.Nested(WhenExistsIn(keys.Items, id).Then(keys.Remove(id)))
             : throw new ArgumentException($"'{id}' is not the ID of a queue item. Pass the ID that ScheduleAsync has returned.", nameof(id));
     }
 
@@ -50,16 +50,16 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
 
     public async ValueTask<long> RequeueAllAsync(CancellationToken cancellationToken)
     {
-        (long count, long start) = (0, 0);
-        for (KeyRange? rest = keys.DeadLetters.All; rest is not null;)
+        (long count, long startRevision) = (0, 0);
+        for (KeyRange? remaining = keys.DeadLetters.All; remaining is not null;)
         {
             // Later dead letters are ignored, so that the call ends even while items keep failing.
-            RangeOptions next = new() { KeysOnly = true, Limit = RequeuedAtOnce, ModRevisionMax = start };
-            RangeResult page = await store.RangeAsync(rest, next, cancellationToken).InPlace();
-            start = start == 0 ? page.Revision : start;
+            RangeOptions pageOptions = new() { KeysOnly = true, Limit = RequeueBatchSize, ModRevisionMax = startRevision };
+            RangeResult page = await store.RangeAsync(remaining, pageOptions, cancellationToken).InPlace();
+            startRevision = startRevision == 0 ? page.Revision : startRevision;
             IEnumerable<Task<bool>> changes = page.Items.Select(pair => RequeueAsync(keys.DeadLetters.IdOf(pair), cancellationToken).AsTask());
             count += (await Task.WhenAll(changes).InPlace()).Count(static isRequeued => isRequeued);
-            rest = page.More ? rest.After(page.Items[^1].Key) : null;
+            remaining = page.More ? remaining.After(page.Items[^1].Key) : null;
         }
         return count;
     }
@@ -74,7 +74,7 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
         while ((await store.TransactAsync(read, cancellationToken).InPlace()).Results is [RangeResult { Items: [var claim] }, RangeResult record])
         {
             // A canceled attempt is not counted. Otherwise retrying the last attempt would make the item a dead letter.
-            AttemptRecord uncounted = new(Math.Max(0, AttemptRecord.Read(record.Items.SingleOrDefault()).Count - 1), Restarted);
+            AttemptRecord uncounted = new(Math.Max(0, AttemptRecord.Read(record.Items.SingleOrDefault()).Count - 1), RestartedReason);
             Operation[] change = ClaimRecord.Read(claim).State switch
             {
                 QueueItemState.Running => [keys.Claims.Delete(id), Operation.Put(keys.Attempts.Key(id), uncounted.Write())],
@@ -88,7 +88,7 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
         return false;
     }
 
-    private static Transaction WhenIn(QueueKeys.Folder folder, string id) => Transaction.When(Compare.Version(folder.Single(id)).NotEqual(0));
+    private static Transaction WhenExistsIn(QueueKeys.Folder folder, string id) => Transaction.When(Compare.Version(folder.Single(id)).NotEqual(0));
 
     private Operation[] Requeue(string id) => [keys.DeadLetters.Delete(id), keys.Claims.Delete(id)];
 
@@ -97,6 +97,6 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
     {
         ArgumentNullException.ThrowIfNull(id);
         return ItemId.IsValid(id)
-            && await store.TryCommitAsync(WhenIn(folder, id).Then(change(id)), cancellationToken).InPlace() is null or { Succeeded: true };
+            && await store.TryCommitAsync(WhenExistsIn(folder, id).Then(change(id)), cancellationToken).InPlace() is null or { Succeeded: true };
     }
 }

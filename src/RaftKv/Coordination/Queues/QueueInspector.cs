@@ -10,7 +10,7 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
     private const int FailingAttemptsMin = 5;
 
     private static readonly RangeOptions FirstKeys = new() { KeysOnly = true, Limit = 100 };
-    private static readonly RangeOptions Page = new() { Limit = 1000 };
+    private static readonly RangeOptions PageOptions = new() { Limit = 1000 };
 
     private IKeyValueStore Store => context.Store;
 
@@ -18,30 +18,32 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
     {
         QueueKeys.Folder[] folders = [keys.Items, keys.Claims, keys.DeadLetters];
         Operation[] reads = [.. folders.Select(static folder => Operation.Range(folder.All, FirstKeys)), Operation.Range(keys.Paused)];
-        TransactionResult counted = await Store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
-        long[] counts = [.. folders.Zip(counted.Results, Count)];
+        TransactionResult result = await Store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
+        long[] counts = [.. folders.Zip(result.Results, Count)];
         (long items, long claims, long dead) = (counts[0], counts[1], counts[2]);
         string? first = await search.FindAsync(keys, cancellationToken).InPlace();
         TimeSpan? age = first is null ? TimeSpan.Zero : context.Now - ItemId.DueTimeOf(first);
         return new QueueStatus(Math.Max(0, items - dead), Math.Max(0, items - claims), dead, age < TimeSpan.Zero ? TimeSpan.Zero : age)
         {
-            IsPaused = ((RangeResult)counted.Results[^1]).Count > 0,
+            IsPaused = ((RangeResult)result.Results[^1]).Count > 0,
         };
     }
 
     public async ValueTask<QueueActivity> GetActivityAsync(CancellationToken cancellationToken)
     {
-        RangeOptions count = new() { CountOnly = true };
+        RangeOptions countOnly = new() { CountOnly = true };
         Transaction read = Transaction.Always(
-            Operation.Range(keys.Handlers.All, count), Operation.Range(keys.Waiting.All, count), Operation.Range(keys.Takers, Page),
-            Operation.Range(keys.Attempts.All, Page));
+            Operation.Range(keys.Handlers.All, countOnly), Operation.Range(keys.Waiting.All, countOnly),
+            Operation.Range(keys.LegacyConsumers, PageOptions),
+            Operation.Range(keys.Attempts.All, PageOptions));
         RangeResult[] found = [.. (await Store.TransactAsync(read, cancellationToken).InPlace()).Results.Cast<RangeResult>()];
-        int older = found[2].Items.Count(ContenderKey.Is);
+        int legacyConsumers = found[2].Items.Count(ContenderKey.Matches);
         List<(string Id, ClaimRecord Claim)> running = await FindAsync(QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         return new QueueActivity(
-            (int)Math.Max(found[0].Count, found[1].Count) + older, older > 0 || running.Any(static one => one.Claim.Since is null), running.Count,
-            running.Count(one => now > one.Claim.Until), running.Min(static one => one.Claim.Since),
+            (int)Math.Max(found[0].Count, found[1].Count) + legacyConsumers, legacyConsumers > 0
+                || running.Any(static entry => entry.Claim.Since is null), running.Count,
+            running.Count(entry => now > entry.Claim.Until), running.Min(static entry => entry.Claim.Since),
             found[3].Items.Count(pair => ItemId.IsValid(keys.Attempts.IdOf(pair)) && AttemptRecord.Read(pair).Count >= FailingAttemptsMin));
     }
 
@@ -54,7 +56,7 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
         List<(string Id, ClaimRecord Claim)> found = await FindAsync(state, after, limit + 1, cancellationToken).InPlace();
         List<QueueItemInfo?> items = [];
         foreach ((string Id, ClaimRecord Claim)[] group in found.Take(limit).Chunk(ParallelReadsMax))
-            items.AddRange(await Task.WhenAll(group.Select(one => DescribeAsync(one.Id, one.Claim, cancellationToken))).InPlace());
+            items.AddRange(await Task.WhenAll(group.Select(entry => DescribeAsync(entry.Id, entry.Claim, cancellationToken))).InPlace());
         return new QueueItemPage([.. items.OfType<QueueItemInfo>()], found.Count > limit ? found[limit - 1].Id : null);
     }
 
@@ -66,13 +68,13 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
         QueueItemState state, string? after, int count, CancellationToken cancellationToken)
     {
         List<(string Id, ClaimRecord Claim)> found = [];
-        KeyRange? rest = after is null ? keys.Claims.All : keys.Claims.Between(after + '\0', QueueKeys.Folder.End);
-        while (rest is not null && found.Count < count)
+        KeyRange? remaining = after is null ? keys.Claims.All : keys.Claims.Between(after + '\0', QueueKeys.Folder.End);
+        while (remaining is not null && found.Count < count)
         {
-            RangeResult page = await Store.RangeAsync(rest, Page, cancellationToken).InPlace();
+            RangeResult page = await Store.RangeAsync(remaining, PageOptions, cancellationToken).InPlace();
             found.AddRange(page.Items.Select(pair => (Id: keys.Claims.IdOf(pair), Claim: ClaimRecord.Read(pair)))
-                .Where(one => one.Claim.State == state && ItemId.IsValid(one.Id)));
-            rest = page.More ? rest.After(page.Items[^1].Key) : null;
+                .Where(entry => entry.Claim.State == state && ItemId.IsValid(entry.Id)));
+            remaining = page.More ? remaining.After(page.Items[^1].Key) : null;
         }
         return found;
     }

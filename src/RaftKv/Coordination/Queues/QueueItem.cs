@@ -10,13 +10,15 @@ public sealed class QueueItem : Hold
 {
     private readonly QueueContext _context;
     private readonly QueueKeys _keys;
-    private readonly AttemptRecord _before;
+    private readonly AttemptRecord _previousAttempts;
 
     internal QueueItem(QueueContext context, QueueKeys keys, ClaimedItem claimed, ReadOnlyMemory<byte> value, int? attemptsMax)
         : base(claimed.Claim)
     {
-        (_context, _keys, _before, Id, Value) = (context, keys, claimed.Item.Attempts!.Value, claimed.Item.Id, value);
-        (Attempt, PreviousReason) = (_before.Next().Count, _before.Reason == AttemptRecord.Unfinished ? null : _before.Reason);
+        (_context, _keys, _previousAttempts, Id, Value) = (context, keys, claimed.Item.Attempts!.Value, claimed.Item.Id, value);
+        (Attempt, PreviousReason) = (_previousAttempts.Next().Count, _previousAttempts.Reason == AttemptRecord.UnfinishedReason
+            ? null
+            : _previousAttempts.Reason);
         IsLastAttempt = Attempt >= attemptsMax;
     }
 
@@ -39,14 +41,14 @@ public sealed class QueueItem : Hold
     public string? PreviousReason { get; }
 
     /// <summary>Whether the previous attempt has ended without a result, and no handler has delayed the item for that yet.</summary>
-    internal bool FollowsUnfinishedAttempt => _before is { Count: > 0, Reason: null };
+    internal bool FollowsUnfinishedAttempt => _previousAttempts is { Count: > 0, Reason: null };
 
     internal bool IsCompleted { get; private set; }
 
     internal string? TraceContext { get; init; }
 
     /// <summary>A write that is committed when the item is given back.</summary>
-    internal Operation? Note { get; set; }
+    internal Operation? WriteOnReturn { get; set; }
 
     /// <summary>Marks the item as processed, and removes it from the queue.</summary>
     /// <param name="results">Operations that run in the same transaction as the removal, so that they take effect exactly once.</param>
@@ -79,7 +81,7 @@ public sealed class QueueItem : Hold
         Operation[] removal = [_keys.Items.Delete(Id), _keys.Claims.Delete(Id), _keys.DeleteRecords(Id)];
         Transaction complete = new(transaction.Compares, [.. removal, .. transaction.Success], []);
         bool freesSpace = complete.PutBytesMax < _keys.Items.Key(Id).Length + Value.Length;
-        return EndAsync(complete, freesSpace ? ReserveUse.Release : ReserveUse.Step, completes: true, cancellationToken);
+        return EndClaimAsync(complete, freesSpace ? ReserveUse.Release : ReserveUse.Step, completes: true, cancellationToken);
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
@@ -96,24 +98,24 @@ public sealed class QueueItem : Hold
         QueueKeys.CheckDelay(delay);
         AttemptRecord record = new(Attempt, reason);
         await (IsLastAttempt
-            ? EndAsync(Transaction.Always(_keys.DeadLetter(Id, record, _context.Now)), ReserveUse.Step, completes: false, cancellationToken)
-            : GiveBackAsync(record, delay, cancellationToken)).InPlace();
+            ? EndClaimAsync(Transaction.Always(_keys.DeadLetter(Id, record, _context.Now)), ReserveUse.Step, completes: false, cancellationToken)
+            : RequeueAsync(record, delay, cancellationToken)).InPlace();
     }
 
     /// <summary>Gives back an item that was not processed, without counting the attempt.</summary>
     internal async ValueTask ReturnAsync(TimeSpan delay = default, string? reason = null) =>
-        await GiveBackAsync(_before with { Reason = reason ?? _before.Reason }, delay, CancellationToken.None).InPlace();
+        await RequeueAsync(_previousAttempts with { Reason = reason ?? _previousAttempts.Reason }, delay, CancellationToken.None).InPlace();
 
-    private ValueTask<bool> GiveBackAsync(AttemptRecord record, TimeSpan delay, CancellationToken cancellationToken)
+    private ValueTask<bool> RequeueAsync(AttemptRecord record, TimeSpan delay, CancellationToken cancellationToken)
     {
         Transaction writes = Transaction.Always(
             record == default ? _keys.Attempts.Delete(Id) : Operation.Put(_keys.Attempts.Key(Id), record.Write()),
             delay > TimeSpan.Zero ? _keys.Delay(Id, _context.Now, delay) : _keys.Claims.Delete(Id));
-        return EndAsync(Note is null ? writes : writes.Then(Note), ReserveUse.Step, completes: false, cancellationToken);
+        return EndClaimAsync(WriteOnReturn is null ? writes : writes.Then(WriteOnReturn), ReserveUse.Step, completes: false, cancellationToken);
     }
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
-    private async ValueTask<bool> EndAsync(Transaction transaction, ReserveUse use, bool completes, CancellationToken cancellationToken)
+    private async ValueTask<bool> EndClaimAsync(Transaction transaction, ReserveUse use, bool completes, CancellationToken cancellationToken)
     {
         using ReserveScope reserve = new(use);
         KeyMonitor monitor = WaitEntry.Lease.Monitor!;
@@ -129,7 +131,7 @@ public sealed class QueueItem : Hold
                 return false;
             }
             IsCompleted = completes;
-            await WaitEntry.ForgetAsync().InPlace();
+            await WaitEntry.OnKeyDeletedAsync().InPlace();
             return true;
         }
         finally

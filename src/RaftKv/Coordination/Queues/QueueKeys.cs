@@ -14,13 +14,13 @@ internal sealed class QueueKeys
     public const string NameRoot = "raftkv/queues/";
 
     /// <summary>The note that keeps an item from being delivered before the date in its ID, even if its claim has expired.</summary>
-    public const string DateNote = ".date";
+    public const string DateSuffix = ".date";
 
     /// <summary>The note with the producer's trace context.</summary>
-    public const string TraceNote = ".trace";
+    public const string TraceSuffix = ".trace";
 
     /// <summary>The note with the IDs of the handlers that cannot read an item.</summary>
-    public const string UnreadableNote = ".unreadable";
+    public const string UnreadableSuffix = ".unreadable";
 
     private static readonly TimeSpan DelayMax = TimeSpan.FromDays(36_525);
 
@@ -59,14 +59,14 @@ internal sealed class QueueKeys
     public KeyRange Paused => field ??= KeyRange.Single($"{Name}/queue-paused");
 
     /// <summary>The items and the claims. The consumers' keys and the pause key sort between them, so one watch covers all.</summary>
-    public KeyRange Watched => KeyRange.Between(Items.All.Start, Claims.All.End!.Value);
+    public KeyRange WatchedRange => KeyRange.Between(Items.All.Start, Claims.All.End!.Value);
 
     /// <summary>The waiting consumers of earlier releases.</summary>
-    public KeyRange Takers => KeyRange.Prefix($"{Name}/takers/");
+    public KeyRange LegacyConsumers => KeyRange.Prefix($"{Name}/takers/");
 
     /// <summary>Removes the ending of a note, which leaves the item's ID.</summary>
-    public static string OwnerOf(string name) =>
-        name.LastIndexOf('.') is > 0 and var dot && name.AsSpan(dot) is DateNote or TraceNote or UnreadableNote && ItemId.IsValid(name[..dot])
+    public static string ItemIdOf(string name) =>
+        name.LastIndexOf('.') is > 0 and var dot && name.AsSpan(dot) is DateSuffix or TraceSuffix or UnreadableSuffix && ItemId.IsValid(name[..dot])
             ? name[..dot]
             : name;
 
@@ -80,7 +80,7 @@ internal sealed class QueueKeys
     public Operation Delay(string id, DateTimeOffset now, TimeSpan delay) =>
         Operation.Put(Claims.Key(id), new ClaimRecord(QueueItemState.Delayed, now, now + delay).Write(), new PutOptions { TimeToLive = delay });
 
-    public Operation[] EndDelay(string id) => [Claims.Delete(id), Attempts.Delete(id + DateNote)];
+    public Operation[] EndDelay(string id) => [Claims.Delete(id), Attempts.Delete(id + DateSuffix)];
 
     /// <summary>Makes an item a dead letter. Its value stays where it is, so this works for an item of any size.</summary>
     public Operation[] DeadLetter(string id, AttemptRecord record, DateTimeOffset now)
@@ -121,7 +121,7 @@ internal sealed class QueueKeys
         public string? FindId(ReadOnlySpan<byte> key) =>
             key.StartsWith(_prefix) && Encoding.Latin1.GetString(key[_prefix.Length..]) is var id && ItemId.IsValid(id) ? id : null;
 
-        public string Text(string id) => prefix + id;
+        public string KeyText(string id) => prefix + id;
 
         public KeyRange Single(string id) => KeyRange.Single(Key(id));
 

@@ -22,7 +22,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
             {
                 await WriteAsync(item.AllWrites, cancellationToken).InPlace();
             }
-            catch (InvalidRequestException large) when (large.Error == RequestError.RequestTooLarge && item.Trace is not null)
+            catch (InvalidRequestException tooLarge) when (tooLarge.Error == RequestError.RequestTooLarge && item.Trace is not null)
             {
                 // Tracing must not lower the maximum size of an item.
                 await WriteAsync(item.Writes, cancellationToken).InPlace();
@@ -54,38 +54,38 @@ internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
     {
         using Activity? span = QueueTraces.StartCreate(keys.Name);
         NewItem item = await CreateAsync(value, due, span, cancellationToken).InPlace();
-        Operation untraced = item.Writes is [var only] ? only : Operation.Nested(Transaction.Always(item.Writes));
+        Operation untraced = item.Writes is [var single] ? single : Operation.Nested(Transaction.Always(item.Writes));
         return (item.Id, item.Trace is null ? untraced : new TransactionOperation(Transaction.Always(item.AllWrites)) { Fallback = untraced });
     }
 
     private async ValueTask WriteAsync(Operation[] writes, CancellationToken cancellationToken)
     {
-        if (writes is [PutOperation only])
-            await context.Store.PutAsync(only.Key, only.Value, cancellationToken: cancellationToken).InPlace();
+        if (writes is [PutOperation single])
+            await context.Store.PutAsync(single.Key, single.Value, cancellationToken: cancellationToken).InPlace();
         else
             await context.Store.TryCommitAsync(Transaction.Always(writes), cancellationToken).InPlace();
     }
 
     private async ValueTask<NewItem> CreateAsync(ReadOnlyMemory<byte> value, QueueDueTime? due, Activity? span, CancellationToken cancellationToken)
     {
-        TimeSpan delay = due?.Date - context.Now is { Ticks: > 0 } ahead ? ahead : due?.Delay ?? TimeSpan.Zero;
+        TimeSpan delay = due?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : due?.Delay ?? TimeSpan.Zero;
         QueueKeys.CheckDelay(delay);
         RangeResult read = await context.Store.RangeAsync(KeyRange.Single(keys.Name), CountOnly, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         // A date is rounded up to a whole millisecond.
         string id = context.Ids.Next(read.Revision, due?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
-        Operation[] hide = due?.Date is not null ? UntilDate(id, now, delay) : delay > TimeSpan.Zero ? [keys.Delay(id, now, delay)] : [];
+        Operation[] delayWrites = due?.Date is not null ? DelayUntilDate(id, now, delay) : delay > TimeSpan.Zero ? [keys.Delay(id, now, delay)] : [];
         span?.SetTag(QueueTraces.IdTag, id);
-        Operation? trace = span is null ? null : Operation.Put(keys.Attempts.Key(id + QueueKeys.TraceNote), QueueTraces.Encode(span));
-        return new NewItem(id, [Operation.Put(keys.Items.Key(id), value), .. hide], trace);
+        Operation? trace = span is null ? null : Operation.Put(keys.Attempts.Key(id + QueueKeys.TraceSuffix), QueueTraces.Encode(span));
+        return new NewItem(id, [Operation.Put(keys.Items.Key(id), value), .. delayWrites], trace);
     }
 
-    private Operation[] UntilDate(string id, DateTimeOffset now, TimeSpan delay) =>
+    private Operation[] DelayUntilDate(string id, DateTimeOffset now, TimeSpan delay) =>
     [
         Operation.Put(
-            keys.Claims.Key(id), new ClaimRecord(QueueItemState.Delayed, now, ItemId.DueTimeOf(id), ClaimRecord.ForDate).Write(),
+            keys.Claims.Key(id), new ClaimRecord(QueueItemState.Delayed, now, ItemId.DueTimeOf(id), ClaimRecord.DateDetail).Write(),
             new PutOptions { TimeToLive = delay + DateMargin }),
-        Operation.Put(keys.Attempts.Key(id + QueueKeys.DateNote), default),
+        Operation.Put(keys.Attempts.Key(id + QueueKeys.DateSuffix), default),
     ];
 
     private sealed record NewItem(string Id, Operation[] Writes, Operation? Trace)

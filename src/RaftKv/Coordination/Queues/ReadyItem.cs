@@ -7,7 +7,7 @@ namespace RaftKv.Coordination;
 internal sealed record ReadyItem(string Id, AttemptRecord? Attempts, long RecordRevision = 0)
 {
     public static Comparer<ReadyItem> Order { get; } =
-        Comparer<ReadyItem>.Create(static (one, other) => string.CompareOrdinal(one.Position, other.Position));
+        Comparer<ReadyItem>.Create(static (left, right) => string.CompareOrdinal(left.Position, right.Position));
 
     /// <summary>Sorts like an ID. After two failures, an item ranks as if its last attempt had enqueued it, so it cannot block the others.</summary>
     public string Position { get; } = Attempts?.Count >= 2 ? ItemId.Create(new UInt128((ulong)RecordRevision, 0), due: null) + Id : Id;

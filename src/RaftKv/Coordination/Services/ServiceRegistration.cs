@@ -7,15 +7,15 @@ namespace RaftKv.Coordination;
 [SuppressMessage("Design", "CA1001", Justification = "Without a timer its source holds nothing.")]
 public sealed class ServiceRegistration : IAsyncDisposable
 {
-    private readonly WaitQueue _line;
+    private readonly WaitQueue _waitQueue;
     private readonly ReadOnlyMemory<byte> _value;
     private readonly TimeSpan _timeToLive;
     private readonly TimeProvider _time;
-    private readonly CancellationTokenSource _ending = new();
-    private Task _kept = Task.CompletedTask;
+    private readonly CancellationTokenSource _stopping = new();
+    private Task _renewalLoop = Task.CompletedTask;
 
-    internal ServiceRegistration(WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider time) =>
-        (_line, _value, _timeToLive, _time) = (line, value, timeToLive, time);
+    internal ServiceRegistration(WaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider time) =>
+        (_waitQueue, _value, _timeToLive, _time) = (waitQueue, value, timeToLive, time);
 
     /// <summary>Unregisters the instance.</summary>
     /// <remarks>
@@ -23,31 +23,32 @@ public sealed class ServiceRegistration : IAsyncDisposable
     /// </remarks>
     public async ValueTask DisposeAsync()
     {
-        _ending.Cancel();
-        await _kept.InPlace();
+        _stopping.Cancel();
+        await _renewalLoop.InPlace();
     }
 
-    internal async ValueTask BeginAsync(CancellationToken cancellationToken) => _kept = KeepAsync(await ComeAsync(cancellationToken).InPlace());
+    internal async ValueTask StartAsync(CancellationToken cancellationToken) =>
+        _renewalLoop = KeepRegisteredAsync(await RegisterAsync(cancellationToken).InPlace());
 
-    private async ValueTask<WaitEntry> ComeAsync(CancellationToken cancellationToken)
+    private async ValueTask<WaitEntry> RegisterAsync(CancellationToken cancellationToken)
     {
-        WaitDeadline endless = new(_time, Timeout.InfiniteTimeSpan);
-        return (await _line.WaitAsync(WaitRule.Unlimited, _value, _timeToLive, endless, cancellationToken).InPlace()).WaitEntry!;
+        WaitDeadline noDeadline = new(_time, Timeout.InfiniteTimeSpan);
+        return (await _waitQueue.WaitAsync(WaitRule.Unlimited, _value, _timeToLive, noDeadline, cancellationToken).InPlace()).WaitEntry!;
     }
 
-    private async Task KeepAsync(WaitEntry place)
+    private async Task KeepRegisteredAsync(WaitEntry entry)
     {
         BackgroundTrace.Suppress();
         try
         {
             while (true)
             {
-                await UntilEndedAsync(place).InPlace();
-                await place.LeaveAsync().InPlace();
-                place = await HoldRules.InsistAsync(() => ComeAsync(_ending.Token), _time, _ending.Token).InPlace();
+                await WaitForLossAsync(entry).InPlace();
+                await entry.ReleaseAsync().InPlace();
+                entry = await HoldRules.RetryAsync(() => RegisterAsync(_stopping.Token), _time, _stopping.Token).InPlace();
             }
         }
-        catch (OperationCanceledException) when (_ending.IsCancellationRequested)
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
             // The registration was disposed.
         }
@@ -58,12 +59,13 @@ public sealed class ServiceRegistration : IAsyncDisposable
         }
     }
 
-    private async ValueTask UntilEndedAsync(WaitEntry place)
+    private async ValueTask WaitForLossAsync(WaitEntry entry)
     {
-        place.Monitor();
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(place.Lease.Ended, _ending.Token);
+        entry.StartMonitoring();
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(entry.Lease.Ended, _stopping.Token);
         TaskCompletionSource ended = new();
-        using CancellationTokenRegistration told = either.Token.UnsafeRegister(static ended => ((TaskCompletionSource)ended!).TrySetResult(), ended);
+        using CancellationTokenRegistration registration = linked.Token.UnsafeRegister(
+            static ended => ((TaskCompletionSource)ended!).TrySetResult(), ended);
         await ended.Task.InPlace();
     }
 }

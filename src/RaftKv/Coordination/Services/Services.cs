@@ -7,11 +7,11 @@ public sealed class Services
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
-    private readonly RestoredLeases _restored;
-    private readonly Func<string, WaitQueue> _line;
+    private readonly RestoredLeases _restoredLeases;
+    private readonly Func<string, WaitQueue> _createWaitQueue;
 
-    internal Services(IKeyValueStore store, TimeProvider time, RestoredLeases restored, Func<string, WaitQueue> line) =>
-        (_store, _time, _restored, _line) = (store, time, restored, line);
+    internal Services(IKeyValueStore store, TimeProvider time, RestoredLeases restoredLeases, Func<string, WaitQueue> waitQueue) =>
+        (_store, _time, _restoredLeases, _createWaitQueue) = (store, time, restoredLeases, waitQueue);
 
     /// <summary>Registers an instance of a service. It stays registered until the result is disposed or its lease expires.</summary>
     /// <param name="name">The service's name.</param>
@@ -24,17 +24,17 @@ public sealed class Services
     public async ValueTask<ServiceRegistration> RegisterAsync(
         string name, ReadOnlyMemory<byte> value, HoldOptions? options = null, CancellationToken cancellationToken = default)
     {
-        HoldOptions how = options ?? HoldOptions.Default;
-        HoldRules.Check(how);
-        ServiceRegistration registration = new(Line(name), value.ToArray(), how.TimeToLive, _time);
-        await registration.BeginAsync(cancellationToken).InPlace();
+        HoldOptions holdOptions = options ?? HoldOptions.Default;
+        HoldRules.Check(holdOptions);
+        ServiceRegistration registration = new(WaitQueueOf(name), value.ToArray(), holdOptions.TimeToLive, _time);
+        await registration.StartAsync(cancellationToken).InPlace();
         return registration;
     }
 
     /// <summary>Lists the instances of a service, in the order in which they registered.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<IReadOnlyList<ServiceInstance>> ListAsync(string name, CancellationToken cancellationToken = default) =>
-        (await ReadAsync(Line(name), cancellationToken).InPlace()).Instances;
+        (await ReadAsync(WaitQueueOf(name), cancellationToken).InPlace()).Instances;
 
     /// <summary>Yields the current instances of a service, and again after each change. Changes in quick succession may be combined.</summary>
     /// <param name="name">The service's name.</param>
@@ -42,44 +42,46 @@ public sealed class Services
     /// <remarks>The enumeration keeps retrying while the cluster is unavailable.</remarks>
     /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
     public IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
-        ObserveAsync(Line(name), cancellationToken);
+        ObserveAsync(WaitQueueOf(name), cancellationToken);
 
     /// <summary>Registers an instance once, for a caller that must know when the registration is lost.</summary>
-    internal async ValueTask<WaitEntry> EnterAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    internal async ValueTask<WaitEntry> RegisterOnceAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        WaitDeadline endless = new(_time, Timeout.InfiniteTimeSpan);
-        WaitQueue line = Line(name);
-        return (await line.WaitAsync(WaitRule.Unlimited, value, HoldOptions.Default.TimeToLive, endless, cancellationToken).InPlace()).WaitEntry!;
+        WaitDeadline noDeadline = new(_time, Timeout.InfiniteTimeSpan);
+        WaitQueue waitQueue = WaitQueueOf(name);
+        return (await waitQueue.WaitAsync(WaitRule.Unlimited, value, HoldOptions.Default.TimeToLive, noDeadline, cancellationToken).InPlace())
+            .WaitEntry!;
     }
 
     // Resumes on the thread pool, because the caller's code follows each await.
     private async IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(
-        WaitQueue line, [EnumeratorCancellation] CancellationToken cancellationToken)
+        WaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         while (true)
         {
-            (IReadOnlyList<ServiceInstance> instances, long revision) = await HoldRules.InsistAsync(
-                () => ReadAsync(line, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
+            (IReadOnlyList<ServiceInstance> instances, long revision) = await HoldRules.RetryAsync(
+                () => ReadAsync(waitQueue, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
             yield return instances;
-            await ChangeWait.NextAsync(_store, line.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+            await ChangeWait.NextAsync(_store, waitQueue.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
 
     private async ValueTask<(IReadOnlyList<ServiceInstance> Instances, long Revision)> ReadAsync(
-        WaitQueue line, CancellationToken cancellationToken)
+        WaitQueue waitQueue, CancellationToken cancellationToken)
     {
         while (true)
         {
-            RangeResult found = await _store.RangeAsync(line.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
-            KeyValue[] instances = [.. found.Items.Where(line.IsOfLine)];
-            if (await _restored.ConfirmAsync(instances, found.Revision, cancellationToken).InPlace())
+            RangeResult found = await _store.RangeAsync(
+                waitQueue.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
+            KeyValue[] instances = [.. found.Items.Where(waitQueue.IsContender)];
+            if (await _restoredLeases.ConfirmAsync(instances, found.Revision, cancellationToken).InPlace())
                 return ([.. instances.Select(pair => new ServiceInstance(pair))], found.Revision);
         }
     }
 
-    private WaitQueue Line(string name)
+    private WaitQueue WaitQueueOf(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        return _line(name);
+        return _createWaitQueue(name);
     }
 }

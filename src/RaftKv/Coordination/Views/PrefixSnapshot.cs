@@ -26,12 +26,12 @@ public sealed class PrefixSnapshot<T>
     internal long ChangedAt { get; private init; }
 
     internal static PrefixSnapshot<T> Apply(
-        PrefixSnapshot<T>? before, IEnumerable<(string Name, KeyValue? Pair)> changes, long revision, JsonTypeInfo<T> type)
+        PrefixSnapshot<T>? previous, IEnumerable<(string Name, KeyValue? Pair)> changes, long revision, JsonTypeInfo<T> type)
     {
-        ImmutableSortedDictionary<string, T> items = before?._items ?? ImmutableSortedDictionary.Create<string, T>(StringComparer.Ordinal);
+        ImmutableSortedDictionary<string, T> items = previous?._items ?? ImmutableSortedDictionary.Create<string, T>(StringComparer.Ordinal);
         ImmutableSortedDictionary<string, Exception> unreadable =
-            before?._unreadable ?? ImmutableSortedDictionary.Create<string, Exception>(StringComparer.Ordinal);
-        long changedAt = before?.ChangedAt ?? revision;
+            previous?._unreadable ?? ImmutableSortedDictionary.Create<string, Exception>(StringComparer.Ordinal);
+        long changedAt = previous?.ChangedAt ?? revision;
         foreach ((string name, KeyValue? pair) in changes)
         {
             (items, unreadable, changedAt) = (items.Remove(name), unreadable.Remove(name), revision);
@@ -40,10 +40,10 @@ public sealed class PrefixSnapshot<T>
                 if (pair is not null && JsonValues.Read(pair, type) is { } value)
                     items = items.Add(name, value);
             }
-            catch (Exception wrong)
+            catch (Exception error)
             {
                 // Constructors and converters of the type may throw anything.
-                unreadable = unreadable.Add(name, wrong);
+                unreadable = unreadable.Add(name, error);
             }
         }
         return new PrefixSnapshot<T>(items, unreadable) { Revision = revision, ChangedAt = changedAt };

@@ -15,7 +15,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// <summary>The latest values, all from the same revision.</summary>
     /// <exception cref="RaftKvException">The watch failed permanently, so the view can no longer be updated.</exception>
     /// <exception cref="ObjectDisposedException">The view or its store was closed.</exception>
-    public PrefixSnapshot<T> Current => _follower.Ended is { } ended ? throw ended : _follower.Present;
+    public PrefixSnapshot<T> Current => _follower.EndReason is { } ended ? throw ended : _follower.Current;
 
     /// <summary>Yields the current values, and then the values after each change. Changes in quick succession may be combined.</summary>
     /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>

@@ -8,16 +8,17 @@ internal static class ChangeWait
     /// <summary>Waits for the next change. It also returns if a compaction may have hidden one, so the caller must read again.</summary>
     /// <param name="store">The store.</param>
     /// <param name="keys">The keys to watch.</param>
-    /// <param name="seen">The revision of the caller's last read. Only later changes end the wait.</param>
+    /// <param name="afterRevision">The revision of the caller's last read. Only later changes end the wait.</param>
     /// <param name="onlyDeletes">Whether to ignore puts.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
-    public static async ValueTask NextAsync(IKeyValueStore store, KeyRange keys, long seen, bool onlyDeletes, CancellationToken cancellationToken)
+    public static async ValueTask NextAsync(
+        IKeyValueStore store, KeyRange keys, long afterRevision, bool onlyDeletes, CancellationToken cancellationToken)
     {
-        WatchOptions after = new() { FromRevision = seen + 1, ExcludePuts = onlyDeletes };
+        WatchOptions options = new() { FromRevision = afterRevision + 1, ExcludePuts = onlyDeletes };
         try
         {
-            IAsyncEnumerator<WatchBatch> changes = store.WatchAsync(keys, after, cancellationToken).GetAsyncEnumerator(cancellationToken);
+            IAsyncEnumerator<WatchBatch> changes = store.WatchAsync(keys, options, cancellationToken).GetAsyncEnumerator(cancellationToken);
             try
             {
                 await changes.MoveNextAsync().InPlace();
@@ -33,20 +34,21 @@ internal static class ChangeWait
         }
         catch (ObjectDisposedException closed)
         {
-            throw Closed(closed);
+            throw StoreClosedError(closed);
         }
     }
 
     /// <summary>Creates the exception for a wait whose watch has ended with its store.</summary>
-    public static RaftKvException Closed(ObjectDisposedException closed) =>
+    public static RaftKvException StoreClosedError(ObjectDisposedException closed) =>
         new("The store was closed.", WriteOutcome.NotApplied, inner: closed) { Error = RaftKvError.Stopped };
 
     /// <summary>Like <see cref="NextAsync"/>, for any change in one of several ranges.</summary>
-    public static async ValueTask NextOfAnyAsync(IKeyValueStore store, KeyRange[] ranges, long seen, CancellationToken cancellationToken)
+    public static async ValueTask NextOfAnyAsync(IKeyValueStore store, KeyRange[] ranges, long afterRevision, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task first = await Task.WhenAny(ranges.Select(keys => NextAsync(store, keys, seen, onlyDeletes: false, done.Token).AsTask())).InPlace();
-        InlineCompletion.Complete(store, done.Cancel);
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task first = await Task.WhenAny(
+            ranges.Select(keys => NextAsync(store, keys, afterRevision, onlyDeletes: false, cancellation.Token).AsTask())).InPlace();
+        InlineCompletion.Complete(store, cancellation.Cancel);
         await first.InPlace();
     }
 }

@@ -32,17 +32,17 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     /// <summary>
     /// Whether the lease cannot have expired yet. A tenth of the time to live is reserved for clock drift and for notifying the holder.
     /// </summary>
-    public bool Lives => Age < timeToLive - timeToLive / 10;
+    public bool IsAlive => Age < timeToLive - timeToLive / 10;
 
     /// <summary>Whether a keep-alive is due. This leaves time for two more calls to fail before the lease is lost.</summary>
-    public bool IsDue => !IsRenewing && Age >= timeToLive / 4;
+    public bool IsRenewalDue => !IsRenewing && Age >= timeToLive / 4;
 
     private TimeSpan Age => time.GetElapsedTime(SentAt);
 
-    public void Renew(long sent) => Volatile.Write(ref _sentAt, Math.Max(sent, _sentAt));
+    public void Renew(long renewalSentAt) => Volatile.Write(ref _sentAt, Math.Max(renewalSentAt, _sentAt));
 
     /// <summary>Notifies the holder that the hold has ended.</summary>
-    public void Tell()
+    public void NotifyEnded()
     {
         _ = _lost.CancelAsync();
         InlineCompletion.Complete(store, _ended.Cancel);

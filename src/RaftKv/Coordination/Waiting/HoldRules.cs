@@ -9,7 +9,7 @@ internal static class HoldRules
     // A crashed holder blocks the others for this long, so a larger value is a mistake.
     private static readonly TimeSpan TimeToLiveMax = TimeSpan.FromDays(1);
 
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>Validates the time to live and the wait timeout.</summary>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
@@ -26,44 +26,44 @@ internal static class HoldRules
 
     /// <summary>Checks a number of holders or participants.</summary>
     /// <exception cref="InvalidRequestException">The count is less than 1.</exception>
-    public static void CheckCount(int count, string what)
+    public static void CheckCount(int count, string optionName)
     {
         if (count < 1)
-            throw new InvalidRequestException(RequestError.LimitOutOfRange, $"{what} is {count}, but must be 1 or more.");
+            throw new InvalidRequestException(RequestError.LimitOutOfRange, $"{optionName} is {count}, but must be 1 or more.");
     }
 
     /// <summary>Creates the exception for a wait that has timed out and left nothing behind.</summary>
-    /// <param name="what">The start of the message: what did not happen.</param>
+    /// <param name="message">The start of the message: what did not happen.</param>
     /// <param name="timeout">The wait timeout.</param>
-    /// <param name="isOwn">Whether a caller in this process was blocking the wait.</param>
-    public static RaftKvException TooLate(string what, TimeSpan timeout, bool isOwn)
+    /// <param name="isBlockedLocally">Whether a caller in this process was blocking the wait.</param>
+    public static RaftKvException TimeoutError(string message, TimeSpan timeout, bool isBlockedLocally)
     {
-        string who = isOwn ? " This process itself holds it or is waiting for it, and locks are not reentrant." : "";
-        return new RaftKvException($"{what} within {timeout}, so the wait was abandoned.{who}", WriteOutcome.NotApplied)
+        string hint = isBlockedLocally ? " This process itself holds it or is waiting for it, and locks are not reentrant." : "";
+        return new RaftKvException($"{message} within {timeout}, so the wait was abandoned.{hint}", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Timeout,
         };
     }
 
     /// <summary>Whether a failed keep-alive is final: the lease is gone, or the member has stopped.</summary>
-    public static bool IsEnd(Exception failed) => failed is ObjectDisposedException or RaftKvException
+    public static bool IsPermanentFailure(Exception failure) => failure is ObjectDisposedException or RaftKvException
     {
         Error: RaftKvError.LeaseNotFound or RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed
     };
 
     /// <summary>Retries a request after a delay, for as long as it fails with a transient error.</summary>
-    public static async ValueTask<T> InsistAsync<T>(Func<ValueTask<T>> ask, TimeProvider time, CancellationToken cancellationToken)
+    public static async ValueTask<T> RetryAsync<T>(Func<ValueTask<T>> request, TimeProvider time, CancellationToken cancellationToken)
     {
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
             try
             {
-                return await ask().InPlace();
+                return await request().InPlace();
             }
-            catch (RaftKvException failed) when (TransientErrors.Contains(failed.Error))
+            catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error))
             {
-                await Task.Delay(Pause, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+                await Task.Delay(RetryDelay, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
             }
         }
     }

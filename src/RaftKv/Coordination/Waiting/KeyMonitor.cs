@@ -7,15 +7,15 @@ namespace RaftKv.Coordination;
 /// <param name="time">The clock.</param>
 /// <param name="key">The key.</param>
 /// <param name="isIntact">Whether a pair read from the key still belongs to the holder.</param>
-/// <param name="lose">Notifies the holder of the loss.</param>
+/// <param name="onLost">Notifies the holder of the loss.</param>
 /// <param name="ended">Canceled when the hold ends.</param>
 internal sealed class KeyMonitor(
-    IKeyValueStore store, TimeProvider time, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isIntact, Action lose, CancellationToken ended)
+    IKeyValueStore store, TimeProvider time, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isIntact, Action onLost, CancellationToken ended)
 {
     // The key is watched only after this time. Most holds end sooner, and so need neither a read nor a watch.
-    private static readonly TimeSpan WatchedAfter = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan WatchDelay = TimeSpan.FromMilliseconds(100);
 
-    private readonly long _since = time.GetTimestamp();
+    private readonly long _startedAt = time.GetTimestamp();
     private int _isWatching;
     private volatile bool _expectsDeletion;
 
@@ -27,7 +27,7 @@ internal sealed class KeyMonitor(
     }
 
     /// <summary>Whether it is time to <see cref="Watch"/>.</summary>
-    public bool IsDue => Volatile.Read(ref _isWatching) == 0 && time.GetElapsedTime(_since) >= WatchedAfter;
+    public bool IsWatchDue => Volatile.Read(ref _isWatching) == 0 && time.GetElapsedTime(_startedAt) >= WatchDelay;
 
     /// <summary>Watches the key until the hold ends. A second call does nothing.</summary>
     public void Watch()
@@ -43,7 +43,7 @@ internal sealed class KeyMonitor(
         {
             await ReadAsync().InPlace();
         }
-        catch (Exception failed) when (IsUnanswered(failed))
+        catch (Exception failure) when (IsRequestFailure(failure))
         {
             // The next keep-alive checks again. If none succeeds, the hold expires.
         }
@@ -54,10 +54,10 @@ internal sealed class KeyMonitor(
         BackgroundTrace.Suppress();
         try
         {
-            while (await HoldRules.InsistAsync(ReadAsync, time, ended).InPlace() is { } seen)
-                await ChangeWait.NextAsync(store, KeyRange.Single(key), seen, onlyDeletes: false, ended).InPlace();
+            while (await HoldRules.RetryAsync(ReadAsync, time, ended).InPlace() is { } revision)
+                await ChangeWait.NextAsync(store, KeyRange.Single(key), revision, onlyDeletes: false, ended).InPlace();
         }
-        catch (Exception failed) when (IsUnanswered(failed))
+        catch (Exception failure) when (IsRequestFailure(failure))
         {
             // The hold has ended, or the store rejects the watch. Without a watch, the key is still checked after each keep-alive.
         }
@@ -70,9 +70,9 @@ internal sealed class KeyMonitor(
         if (found.Items is [var pair] && isIntact(pair))
             return found.Revision;
         if (!ExpectsDeletion)
-            lose();
+            onLost();
         return null;
     }
 
-    private static bool IsUnanswered(Exception failed) => failed is RaftKvException or ObjectDisposedException or OperationCanceledException;
+    private static bool IsRequestFailure(Exception failure) => failure is RaftKvException or ObjectDisposedException or OperationCanceledException;
 }

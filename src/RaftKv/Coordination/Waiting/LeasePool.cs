@@ -9,24 +9,24 @@ namespace RaftKv.Coordination;
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="time">The clock for periodic checks and timeouts.</param>
-/// <param name="given">
+/// <param name="customLeaseTime">
 /// The clock by which the store expires leases, if it is a different one. It may stand still, and then skip any amount of time.
 /// </param>
-internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimeProvider? given = null)
+internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimeProvider? customLeaseTime = null)
 {
     private const int IdleMax = 64;
 
-    private static readonly TimeSpan LookMax = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan CheckIntervalMax = TimeSpan.FromMilliseconds(250);
 
     // How long a caller waits for a revocation. If that fails, the other waiters proceed when the lease expires.
-    private static readonly TimeSpan GivingUpMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RevokeTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly HashSet<HeldLease> _held = [];
 
     // Idle leases are not renewed, so they expire unless they are reused soon.
     private readonly List<(long Id, TimeSpan TimeToLive, long SentAt)> _idle = [];
-    private readonly TimeProvider _leaseTime = given ?? time;
+    private readonly TimeProvider _leaseTime = customLeaseTime ?? time;
     private ITimer[]? _timers;
 
     // The interval that the timers were set to, or null while they are stopped.
@@ -34,15 +34,15 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
 
     /// <summary>Reuses an idle lease, or grants a new one.</summary>
     /// <param name="timeToLive">How long the lease lasts without a keep-alive.</param>
-    /// <param name="isNew">Whether to skip the idle leases, because they may have expired unnoticed.</param>
+    /// <param name="forceNew">Whether to skip the idle leases, because they may have expired unnoticed.</param>
     /// <param name="cancellationToken">Cancels the wait. If the lease is still granted, it expires unused.</param>
-    public async ValueTask<HeldLease> TakeAsync(TimeSpan timeToLive, bool isNew, CancellationToken cancellationToken)
+    public async ValueTask<HeldLease> TakeAsync(TimeSpan timeToLive, bool forceNew, CancellationToken cancellationToken)
     {
-        if (!isNew && TakeIdle(timeToLive) is { } idle)
-            return Hold(new HeldLease(store, idle.Id, timeToLive, idle.SentAt, _leaseTime));
+        if (!forceNew && TakeIdle(timeToLive) is { } idle)
+            return Track(new HeldLease(store, idle.Id, timeToLive, idle.SentAt, _leaseTime));
         long sentAt = _leaseTime.GetTimestamp();
         LeaseGrant grant = await store.Leases.GrantAsync(timeToLive, cancellationToken: cancellationToken).InPlace();
-        return Hold(new HeldLease(store, grant.Id, timeToLive, sentAt, _leaseTime));
+        return Track(new HeldLease(store, grant.Id, timeToLive, sentAt, _leaseTime));
     }
 
     /// <summary>The IDs of the leases that this process holds, up to a maximum count.</summary>
@@ -64,11 +64,11 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     {
         lock (_lock)
             _held.Remove(lease);
-        lease.Tell();
+        lease.NotifyEnded();
     }
 
     /// <summary>Returns a lease to the pool. It must have no attached keys, and no writes in flight.</summary>
-    public async ValueTask GiveBackAsync(HeldLease lease)
+    public async ValueTask ReturnAsync(HeldLease lease)
     {
         lock (_lock)
         {
@@ -79,19 +79,19 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
                 return;
             }
         }
-        await GiveUpAsync(lease).InPlace();
+        await DiscardAsync(lease).InPlace();
     }
 
     /// <summary>
     /// Revokes a lease and so deletes its keys. A pending write that uses the lease is rejected if it arrives later, so it leaves no key behind. If
     /// the revocation fails, the lease expires, because it is no longer renewed.
     /// </summary>
-    public async ValueTask GiveUpAsync(HeldLease lease)
+    public async ValueTask DiscardAsync(HeldLease lease)
     {
         Abandon(lease);
         try
         {
-            await RevokeAsync(lease.Id).WaitAsync(GivingUpMax, time).InPlace();
+            await RevokeAsync(lease.Id).WaitAsync(RevokeTimeout, time).InPlace();
         }
         catch (TimeoutException)
         {
@@ -105,7 +105,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         {
             await store.Leases.RevokeAsync(id).InPlace();
         }
-        catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
+        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             // The lease is already gone, or will expire.
         }
@@ -116,16 +116,16 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         lock (_lock)
         {
             _idle.RemoveAll(lease => _leaseTime.GetElapsedTime(lease.SentAt) >= lease.TimeToLive / 2);
-            int place = _idle.FindLastIndex(lease => lease.TimeToLive == timeToLive);
-            if (place < 0)
+            int index = _idle.FindLastIndex(lease => lease.TimeToLive == timeToLive);
+            if (index < 0)
                 return null;
-            (long id, _, long sentAt) = _idle[place];
-            _idle.RemoveAt(place);
+            (long id, _, long sentAt) = _idle[index];
+            _idle.RemoveAt(index);
             return (id, sentAt);
         }
     }
 
-    private HeldLease Hold(HeldLease lease)
+    private HeldLease Track(HeldLease lease)
     {
         lock (_lock)
         {
@@ -137,20 +137,20 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         return lease;
     }
 
-    private static TimeSpan IntervalFor(HeldLease lease) => lease.TimeToLive / 40 < LookMax ? lease.TimeToLive / 40 : LookMax;
+    private static TimeSpan IntervalFor(HeldLease lease) => lease.TimeToLive / 40 < CheckIntervalMax ? lease.TimeToLive / 40 : CheckIntervalMax;
 
     private void SetTimers(TimeSpan interval)
     {
-        _timers ??= given is null ? [TimerOf(time)] : [TimerOf(time), TimerOf(given)];
+        _timers ??= customLeaseTime is null ? [TimerOf(time)] : [TimerOf(time), TimerOf(customLeaseTime)];
         _interval = interval;
         foreach (ITimer timer in _timers)
             timer.Change(interval, Timeout.InfiniteTimeSpan);
 
         ITimer TimerOf(TimeProvider clock) =>
-            clock.CreateTimer(static pool => ((LeasePool)pool!).Look(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            clock.CreateTimer(static pool => ((LeasePool)pool!).CheckLeases(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    private void Look()
+    private void CheckLeases()
     {
         List<HeldLease> lost = [];
         List<HeldLease> due = [];
@@ -159,11 +159,11 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         {
             foreach (HeldLease lease in _held)
             {
-                if (!lease.Lives)
+                if (!lease.IsAlive)
                     lost.Add(lease);
-                else if (lease.IsDue)
+                else if (lease.IsRenewalDue)
                     due.Add(lease);
-                if (lease.Monitor is { IsDue: true } monitor)
+                if (lease.Monitor is { IsWatchDue: true } monitor)
                     monitors.Add(monitor);
             }
             foreach (HeldLease lease in due)
@@ -174,7 +174,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
                 SetTimers(_held.Min(IntervalFor));
         }
         foreach (HeldLease lease in lost)
-            lease.Tell();
+            lease.NotifyEnded();
         foreach (HeldLease lease in due)
             _ = KeepAliveAsync(lease);
         foreach (KeyMonitor monitor in monitors)
@@ -196,10 +196,10 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
                 monitor = lease.Monitor;
             }
         }
-        catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
+        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             // Other failures are retried until the lease runs out.
-            hasEnded = HoldRules.IsEnd(failed);
+            hasEnded = HoldRules.IsPermanentFailure(failure);
         }
         lock (_lock)
         {
@@ -207,7 +207,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
             hasEnded = hasEnded && _held.Remove(lease);
         }
         if (hasEnded)
-            lease.Tell();
+            lease.NotifyEnded();
         else if (monitor is not null)
             await monitor.CheckAsync().InPlace();
     }

@@ -6,12 +6,12 @@ namespace RaftKv.Coordination;
 internal sealed class LocalWaiters
 {
     // By create revision, which is unique to each key.
-    private readonly ConcurrentDictionary<long, WaitEntry> _places = new();
+    private readonly ConcurrentDictionary<long, WaitEntry> _entries = new();
 
-    public void Add(WaitEntry place) => _places[place.Revision] = place;
+    public void Add(WaitEntry entry) => _entries[entry.Revision] = entry;
 
-    public void Remove(WaitEntry place) => _places.TryRemove(place.Revision, out _);
+    public void Remove(WaitEntry entry) => _entries.TryRemove(entry.Revision, out _);
 
     /// <summary>Returns the entry that owns a pair, or null if the pair belongs to another process.</summary>
-    public WaitEntry? Find(KeyValue pair) => _places.GetValueOrDefault(pair.CreateRevision);
+    public WaitEntry? Find(KeyValue pair) => _entries.GetValueOrDefault(pair.CreateRevision);
 }

@@ -13,7 +13,7 @@ namespace RaftKv.Coordination;
 /// </remarks>
 internal sealed class RestoredLeases(IKeyValueStore store, TimeProvider time)
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
     // The etcd API rounds a lease's remaining time to seconds, and the leader expires a lease slightly late.
     private static readonly TimeSpan Tolerance = TimeSpan.FromSeconds(2);
@@ -27,11 +27,11 @@ internal sealed class RestoredLeases(IKeyValueStore store, TimeProvider time)
     {
         if (revision < StoreRecovery.RevisionBump)
             return true;
-        long[] doubtful = [.. pairs.Where(IsDoubtful).Select(static pair => pair.Lease).Distinct()];
-        await Task.WhenAll(doubtful.Select(lease => ObserveAsync(lease, revision, cancellationToken))).InPlace();
-        return doubtful.Length == 0;
+        long[] unconfirmed = [.. pairs.Where(MayPredateRestore).Select(static pair => pair.Lease).Distinct()];
+        await Task.WhenAll(unconfirmed.Select(lease => ObserveAsync(lease, revision, cancellationToken))).InPlace();
+        return unconfirmed.Length == 0;
 
-        bool IsDoubtful(KeyValue pair) =>
+        bool MayPredateRestore(KeyValue pair) =>
             pair.Lease != 0 && revision - Math.Max(pair.ModRevision, _confirmedAt.GetValueOrDefault(pair.Lease)) >= StoreRecovery.RevisionBump;
     }
 
@@ -42,16 +42,16 @@ internal sealed class RestoredLeases(IKeyValueStore store, TimeProvider time)
         TimeSpan? firstExpiry = null;
         while (true)
         {
-            TimeSpan askedAt = time.GetElapsedTime(start);
+            TimeSpan requestedAt = time.GetElapsedTime(start);
             LeaseStatus? status = await store.Leases.GetAsync(lease, cancellationToken: cancellationToken).InPlace();
             firstExpiry ??= time.GetElapsedTime(start) + status?.Remaining;
-            if (askedAt + status?.Remaining > firstExpiry + Tolerance)
+            if (requestedAt + status?.Remaining > firstExpiry + Tolerance)
             {
                 _confirmedAt[lease] = revision;
                 return;
             }
             // Pause after the expiry too, because the lease's keys may be deleted slightly later.
-            await Task.Delay(Pause, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+            await Task.Delay(PollInterval, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
             if (status is null)
                 return;
         }

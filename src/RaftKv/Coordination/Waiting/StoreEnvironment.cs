@@ -36,8 +36,8 @@ internal static class StoreEnvironment
         MemberOf(store)?.Time ?? (Innermost(store) as IRemoteStore)?.Time ?? ContinuousClock.Instance;
 
     /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
-    public static TimeProvider? GivenLeaseTimeOf(IKeyValueStore store) => MemberOf(store)?.GivenLeaseTime;
+    public static TimeProvider? CustomLeaseTimeOf(IKeyValueStore store) => MemberOf(store)?.CustomLeaseTime;
 
     /// <summary>Generates a random number for use as a unique ID.</summary>
-    public static long Draw(IKeyValueStore store) => MemberOf(store)?.DrawNumber() ?? Scheduler.Of(TimeOf(store)).NextRandom();
+    public static long NextRandom(IKeyValueStore store) => MemberOf(store)?.NextRandom() ?? Scheduler.Of(TimeOf(store)).NextRandom();
 }

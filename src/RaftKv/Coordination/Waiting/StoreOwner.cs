@@ -7,14 +7,15 @@ namespace RaftKv.Coordination;
 /// <param name="Key">The store's service key, or null.</param>
 internal sealed record StoreOwner(IServiceProvider Services, string? Key)
 {
-    private static readonly ConditionalWeakTable<IKeyValueStore, StoreOwner> All = [];
+    private static readonly ConditionalWeakTable<IKeyValueStore, StoreOwner> Owners = [];
 
-    public static StoreOwner? Find(IKeyValueStore store) => All.TryGetValue(StoreEnvironment.Innermost(store), out StoreOwner? owner) ? owner : null;
+    public static StoreOwner? Find(IKeyValueStore store) =>
+        Owners.TryGetValue(StoreEnvironment.Innermost(store), out StoreOwner? owner) ? owner : null;
 
-    public T Own<T>(T store)
+    public T Register<T>(T store)
         where T : IKeyValueStore
     {
-        All.AddOrUpdate(store, this);
+        Owners.AddOrUpdate(store, this);
         return store;
     }
 }

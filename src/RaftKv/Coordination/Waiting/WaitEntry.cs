@@ -5,9 +5,9 @@ namespace RaftKv.Coordination;
 /// <summary>A holder's or waiter's key in a wait queue, and the lease that the key is attached to.</summary>
 internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLease lease, byte[] key, long revision)
 {
-    private readonly TaskCompletionSource<WaitEntry?> _gone = new();
+    private readonly TaskCompletionSource<WaitEntry?> _released = new();
     private LocalWaiters? _localWaiters;
-    private int _isLeft;
+    private int _isReleased;
     private volatile bool _isLost;
 
     public IKeyValueStore Store => store;
@@ -20,10 +20,10 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     public long Revision => revision;
 
     /// <summary>Whether the hold can be relied on now.</summary>
-    public bool IsHeld => !lease.Lost.IsCancellationRequested && lease.Lives;
+    public bool IsHeld => !lease.Lost.IsCancellationRequested && lease.IsAlive;
 
     /// <summary>Whether this is an exclusive holder, which means that all older keys are gone.</summary>
-    public bool IsAlone { get; set; }
+    public bool IsExclusiveHolder { get; set; }
 
     /// <summary>The caller of this process that most recently began to wait for this key, or null.</summary>
     public WaitEntry? Successor { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -32,7 +32,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     /// Completes when this process stops maintaining the key. The result is the waiter that may proceed at once, if there is one. All other waiters
     /// must read the store.
     /// </summary>
-    public Task<WaitEntry?> Gone => _gone.Task;
+    public Task<WaitEntry?> Released => _released.Task;
 
     /// <summary>A transaction condition that is true while the key exists.</summary>
     public Compare Guard => Compare.CreateRevision(KeyRange.Single(key)).Equal(revision);
@@ -41,107 +41,107 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     public Compare LeaseGuard => Compare.Lease(KeyRange.Single(key)).Equal(lease.Id);
 
     /// <summary>Called once the hold is acquired. From then on, the holder is notified if the key is deleted.</summary>
-    public void Monitor() => leases.Monitor(lease, key, pair => pair.CreateRevision == revision && pair.Lease == lease.Id, Lose);
+    public void StartMonitoring() => leases.Monitor(lease, key, pair => pair.CreateRevision == revision && pair.Lease == lease.Id, MarkLost);
 
     /// <summary>Called when the key was deleted, or no longer belongs to the holder.</summary>
-    public void Lose()
+    public void MarkLost()
     {
-        if (Volatile.Read(ref _isLeft) != 0)
+        if (Volatile.Read(ref _isReleased) != 0)
             return;
         _isLost = true;
         leases.Abandon(lease);
     }
 
     /// <summary>Registers the entry, so that other callers in this process can wait for it.</summary>
-    public void Join(LocalWaiters localWaiters)
+    public void Register(LocalWaiters localWaiters)
     {
         _localWaiters = localWaiters;
         localWaiters.Add(this);
         // If the hold ends without a release, wake the local waiters. During a release, they are woken after the key is deleted.
         lease.Ended.UnsafeRegister(
-            static place =>
+            static entry =>
             {
-                if (Volatile.Read(ref ((WaitEntry)place!)._isLeft) == 0)
-                    ((WaitEntry)place!).Go(next: null);
+                if (Volatile.Read(ref ((WaitEntry)entry!)._isReleased) == 0)
+                    ((WaitEntry)entry!).SignalReleased(next: null);
             },
             this);
     }
 
     /// <summary>Called when another transaction has deleted the key. Returns the lease to the pool.</summary>
-    public async ValueTask ForgetAsync()
+    public async ValueTask OnKeyDeletedAsync()
     {
-        if (Interlocked.Exchange(ref _isLeft, 1) != 0)
+        if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return;
-        lease.Tell();
-        Go(next: null);
-        await leases.GiveBackAsync(lease).InPlace();
+        lease.NotifyEnded();
+        SignalReleased(next: null);
+        await leases.ReturnAsync(lease).InPlace();
     }
 
     /// <summary>Notifies the holder, and then deletes the key so that the next waiter proceeds.</summary>
-    /// <param name="isAsked">Whether the caller needs the outcome. If false, a lost hold may be reported as released.</param>
-    public async ValueTask<ReleaseOutcome> LeaveAsync(bool isAsked = true)
+    /// <param name="needsOutcome">Whether the caller needs the outcome. If false, a lost hold may be reported as released.</param>
+    public async ValueTask<ReleaseOutcome> ReleaseAsync(bool needsOutcome = true)
     {
-        if (Interlocked.Exchange(ref _isLeft, 1) != 0)
+        if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return ReleaseOutcome.ReleasedBefore;
-        lease.Tell();
+        lease.NotifyEnded();
         ReleaseOutcome outcome = ReleaseOutcome.Lost;
         try
         {
-            if (lease.Lives && await DeleteAsync(isAsked).InPlace() is (IsDeleted: true, var next))
+            if (lease.IsAlive && await DeleteAsync(needsOutcome).InPlace() is (IsDeleted: true, var next))
             {
-                Go(next);
-                await leases.GiveBackAsync(lease).InPlace();
+                SignalReleased(next);
+                await leases.ReturnAsync(lease).InPlace();
                 return _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Released;
             }
         }
-        catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
+        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             outcome = _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Unknown;
         }
-        Go(next: null);
-        await leases.GiveUpAsync(lease).InPlace();
+        SignalReleased(next: null);
+        await leases.DiscardAsync(lease).InPlace();
         return outcome;
     }
 
-    private async ValueTask<(bool IsDeleted, WaitEntry? Next)> DeleteAsync(bool isAsked)
+    private async ValueTask<(bool IsDeleted, WaitEntry? Next)> DeleteAsync(bool needsOutcome)
     {
         // The conditions keep a delayed deletion from removing a later hold's key with the same lease, or application data under this key.
-        Transaction leave = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
-        if (!IsAlone || Successor is not { } next)
-            return (await (isAsked ? TryLeaveAsync(leave) : LeaveUnaskedAsync(leave)).InPlace(), null);
+        Transaction delete = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
+        if (!IsExclusiveHolder || Successor is not { } next)
+            return (await (needsOutcome ? TryDeleteAsync(delete) : DeleteBlindAsync(delete)).InPlace(), null);
 
         // An exclusive holder has no older keys, so its successor acquires the hold, unless the successor has lost its own key. Checking that in the
         // same transaction saves a read. See HandoverTests.
-        TransactionResult? left =
-            await store.TryCommitAsync(leave.Then(Operation.Nested(Transaction.When(next.Guard, next.LeaseGuard)))).InPlace();
-        bool isConfirmed = left is { Succeeded: true, Results: [_, TransactionResult { Succeeded: true }] };
-        return (left is null or { Succeeded: true }, isConfirmed ? next : null);
+        TransactionResult? result =
+            await store.TryCommitAsync(delete.Then(Operation.Nested(Transaction.When(next.Guard, next.LeaseGuard)))).InPlace();
+        bool isConfirmed = result is { Succeeded: true, Results: [_, TransactionResult { Succeeded: true }] };
+        return (result is null or { Succeeded: true }, isConfirmed ? next : null);
     }
 
-    private async ValueTask<bool> TryLeaveAsync(Transaction leave) =>
-        await store.TryCommitAsync(leave).InPlace() is null or { Succeeded: true };
+    private async ValueTask<bool> TryDeleteAsync(Transaction delete) =>
+        await store.TryCommitAsync(delete).InPlace() is null or { Succeeded: true };
 
     // Waits only for the commit, not for the result. The key is then gone for the next waiter, whether or not it still existed. If the key was
     // already gone, the lease has expired too, and the lease's next user detects that.
-    private async ValueTask<bool> LeaveUnaskedAsync(Transaction leave)
+    private async ValueTask<bool> DeleteBlindAsync(Transaction delete)
     {
         // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.
         if (store is not KeyValueStore member)
-            return await TryLeaveAsync(leave).InPlace();
+            return await TryDeleteAsync(delete).InPlace();
         try
         {
-            await member.CommitAsync(leave).InPlace();
+            await member.CommitAsync(delete).InPlace();
             return true;
         }
-        catch (RaftKvException failed) when (failed is { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied })
+        catch (RaftKvException failure) when (failure is { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied })
         {
-            return await TryLeaveAsync(leave).InPlace();
+            return await TryDeleteAsync(delete).InPlace();
         }
     }
 
-    private void Go(WaitEntry? next)
+    private void SignalReleased(WaitEntry? next)
     {
         _localWaiters?.Remove(this);
-        InlineCompletion.Complete(store, () => _gone.TrySetResult(next));
+        InlineCompletion.Complete(store, () => _released.TrySetResult(next));
     }
 }

@@ -12,7 +12,7 @@ namespace RaftKv.Coordination;
 /// <param name="localWaiters">The wait queue keys of this process.</param>
 /// <param name="admission">Limits the waiters of this process.</param>
 /// <param name="name">The primitive's name.</param>
-internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWaiters localWaiters, Admission admission, string name)
+internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWaiters localWaiters, WaiterAdmission admission, string name)
 {
     // The largest page that is read with values, which saves a second read from etcd 3.7. Larger pages omit values, because the application's own
     // values may be large.
@@ -35,15 +35,15 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     public KeyRange Keys => KeyRange.Prefix(_prefix);
 
     /// <summary>Whether a pair of <see cref="Keys"/> that was read with its value belongs to this wait queue.</summary>
-    public bool IsOfLine(KeyValue pair) => IsDirectlyBelow(pair) && ContenderKey.Is(pair);
+    public bool IsContender(KeyValue pair) => IsDirectlyBelow(pair) && ContenderKey.Matches(pair);
 
     /// <summary>Selects the pairs that belong to this wait queue, even if they were read without values.</summary>
-    public async ValueTask<List<KeyValue>> ContendersAsync(RangeResult found, CancellationToken cancellationToken)
+    public async ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult found, CancellationToken cancellationToken)
     {
         if (StoreEnvironment.IsEmbedded(store) || found.Items.Any(static pair => pair.Lease != 0)
-            || !found.Items.Any(pair => IsDirectlyBelow(pair) && ContenderKey.CouldBe(pair)))
+            || !found.Items.Any(pair => IsDirectlyBelow(pair) && ContenderKey.CouldMatch(pair)))
         {
-            return [.. found.Items.Where(IsOfLine)];
+            return [.. found.Items.Where(IsContender)];
         }
         // Sort by value, because etcd 3.7 otherwise omits the leases from a keys-only read.
         RangeOptions withLeases = new()
@@ -53,8 +53,8 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
             CreateRevisionMin = found.Items.Min(static pair => pair.CreateRevision),
             CreateRevisionMax = found.Items.Max(static pair => pair.CreateRevision),
         };
-        RangeResult again = await store.RangeAsync(Keys, withLeases, cancellationToken).InPlace();
-        HashSet<string> contenders = [.. again.Items.Where(IsOfLine).Select(static pair => pair.KeyText)];
+        RangeResult reread = await store.RangeAsync(Keys, withLeases, cancellationToken).InPlace();
+        HashSet<string> contenders = [.. reread.Items.Where(IsContender).Select(static pair => pair.KeyText)];
         return [.. found.Items.Where(pair => contenders.Contains(pair.KeyText))];
     }
 
@@ -65,7 +65,8 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     {
         cancellationToken.ThrowIfCancellationRequested();
         // Callers that never wait use a separate admission queue, so that waiters for the same name cannot block them.
-        using Admission.Ticket ticket = admission.Enqueue(rule == WaitRule.Unlimited ? name + "/" : name, isExclusive: rule == WaitRule.Exclusive);
+        using WaiterAdmission.Ticket ticket = admission.Enqueue(
+            rule == WaitRule.Unlimited ? name + "/" : name, isExclusive: rule == WaitRule.Exclusive);
         if (!await ticket.WaitAsync(deadline, cancellationToken).InPlace())
             return (null, true);
         try
@@ -82,12 +83,12 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     /// <summary>Whether a caller that arrived now could proceed without waiting.</summary>
     public async ValueTask<bool> IsFreeAsync(WaitRule rule, CancellationToken cancellationToken)
     {
-        (List<KeyValue>? line, _) = await ReadOlderAsync(rule, own: null, isLocal: true, cancellationToken).InPlace();
-        if (rule.Next(Keys, line!) is null)
+        (List<KeyValue>? contenders, _) = await ReadOlderAsync(rule, ownEntry: null, isLocal: true, cancellationToken).InPlace();
+        if (rule.ChangeToAwait(Keys, contenders!) is null)
             return true;
         // Confirm with a linearizable read, because this member may not have applied the holder's release yet.
-        (line, _) = await ReadOlderAsync(rule, own: null, isLocal: false, cancellationToken).InPlace();
-        return rule.Next(Keys, line!) is null;
+        (contenders, _) = await ReadOlderAsync(rule, ownEntry: null, isLocal: false, cancellationToken).InPlace();
+        return rule.ChangeToAwait(Keys, contenders!) is null;
     }
 
     /// <summary>The oldest key of the queue with its value, or null if the queue is empty; and the revision of the read.</summary>
@@ -97,16 +98,16 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         {
             RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, Limit = limit, KeysOnly = limit > PageWithValuesMax };
             RangeResult found = await store.RangeAsync(Keys, oldestFirst, cancellationToken).InPlace();
-            if (await ContendersAsync(found, oldestFirst, cancellationToken).InPlace() is not [var first, ..])
+            if (await SelectContendersAsync(found, oldestFirst, cancellationToken).InPlace() is not [var first, ..])
             {
                 if (found.More)
                     continue;
                 return (null, found.Revision);
             }
-            KeyValue? whole = oldestFirst.KeysOnly ? await store.GetAsync(first.Key, cancellationToken: cancellationToken).InPlace() : first;
+            KeyValue? withValue = oldestFirst.KeysOnly ? await store.GetAsync(first.Key, cancellationToken: cancellationToken).InPlace() : first;
             // The key may have been deleted between the two reads.
-            if (whole?.CreateRevision == first.CreateRevision)
-                return (whole, found.Revision);
+            if (withValue?.CreateRevision == first.CreateRevision)
+                return (withValue, found.Revision);
         }
     }
 
@@ -114,34 +115,34 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
 
     private bool IsDirectlyBelow(KeyValue pair) => !pair.Key.Span[_prefix.Length..].Contains((byte)'/');
 
-    private ValueTask<List<KeyValue>> ContendersAsync(RangeResult found, RangeOptions read, CancellationToken cancellationToken) =>
-        read.KeysOnly ? ContendersAsync(found, cancellationToken) : new([.. found.Items.Where(IsOfLine)]);
+    private ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult found, RangeOptions read, CancellationToken cancellationToken) =>
+        read.KeysOnly ? SelectContendersAsync(found, cancellationToken) : new([.. found.Items.Where(IsContender)]);
 
     private async ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitInStoreAsync(
         Waiter waiter, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
-        for (bool isNew = false; ; isNew = true)
+        for (bool forceNew = false; ; forceNew = true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            HeldLease lease = await leases.TakeAsync(timeToLive, isNew, cancellationToken).InPlace();
+            HeldLease lease = await leases.TakeAsync(timeToLive, forceNew, cancellationToken).InPlace();
             bool isHeld = false;
             try
             {
-                (WaitResult result, WaitEntry? place, KeyValue? blocker) = await EnterAndWaitAsync(lease, waiter, cancellationToken).InPlace();
+                (WaitResult result, WaitEntry? entry, KeyValue? blocker) = await EnterAndWaitAsync(lease, waiter, cancellationToken).InPlace();
                 if (result == WaitResult.TimedOut)
                     return (null, localWaiters.Find(blocker!) is not null);
-                isHeld = result == WaitResult.Acquired && place!.IsHeld;
+                isHeld = result == WaitResult.Acquired && entry!.IsHeld;
                 if (isHeld)
                 {
-                    place!.IsAlone = waiter.Rule == WaitRule.Exclusive;
-                    return (place, false);
+                    entry!.IsExclusiveHolder = waiter.Rule == WaitRule.Exclusive;
+                    return (entry, false);
                 }
             }
             finally
             {
                 // Revoking the lease also removes a key whose write has an unknown outcome.
                 if (!isHeld)
-                    await leases.GiveUpAsync(lease).InPlace();
+                    await leases.DiscardAsync(lease).InPlace();
             }
         }
     }
@@ -149,24 +150,24 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     private async ValueTask<(WaitResult Result, WaitEntry? WaitEntry, KeyValue? Blocker)> EnterAndWaitAsync(
         HeldLease lease, Waiter waiter, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Ended);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Ended);
         try
         {
-            (WaitEntry? place, long count) = await EnterAsync(lease, waiter, either.Token).InPlace();
-            if (place is null)
+            (WaitEntry? entry, long count) = await EnterAsync(lease, waiter, linked.Token).InPlace();
+            if (entry is null)
                 return (WaitResult.Lost, null, null);
             waiter.Ticket.MarkEntered();
-            (WaitResult result, KeyValue? blocker) = waiter.Rule.IsFirst(count)
+            (WaitResult result, KeyValue? blocker) = waiter.Rule.AdmitsImmediately(count)
                 ? (WaitResult.Acquired, null)
-                : await WaitForOlderAsync(place, waiter, either.Token).InPlace();
-            return (result, place, blocker);
+                : await WaitForOlderAsync(entry, waiter, linked.Token).InPlace();
+            return (result, entry, blocker);
         }
-        catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
+        catch (RaftKvException expired) when (expired.Error == RaftKvError.LeaseNotFound)
         {
             // The lease expired unnoticed, in the pool or during a process pause.
             return (WaitResult.Lost, null, null);
         }
-        catch (OperationCanceledException) when (either.IsCancellationRequested)
+        catch (OperationCanceledException) when (linked.IsCancellationRequested)
         {
             cancellationToken.ThrowIfCancellationRequested();
             return (WaitResult.Lost, null, null);
@@ -185,48 +186,48 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
             cancellationToken).InPlace();
         if (entered is not { Succeeded: true })
             return (null, 0);
-        WaitEntry place = new(store, leases, lease, key, entered.Revision);
-        place.Join(localWaiters);
-        return (place, ((RangeResult)entered.Results[1]).Count);
+        WaitEntry entry = new(store, leases, lease, key, entered.Revision);
+        entry.Register(localWaiters);
+        return (entry, ((RangeResult)entered.Results[1]).Count);
     }
 
     private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForOlderAsync(
-        WaitEntry place, Waiter waiter, CancellationToken cancellationToken)
+        WaitEntry entry, Waiter waiter, CancellationToken cancellationToken)
     {
-        (WaitRule rule, _, WaitDeadline deadline, Admission.Ticket ticket) = waiter;
-        long seen = place.Revision;
+        (WaitRule rule, _, WaitDeadline deadline, WaiterAdmission.Ticket ticket) = waiter;
+        long seenRevision = entry.Revision;
         while (true)
         {
             // Older keys can be deleted but never added. A stale read is therefore safe, provided that it includes the caller's own key.
-            (List<KeyValue>? older, long revision) = await ReadOlderAsync(rule, place, isLocal: true, cancellationToken).InPlace();
-            if (revision < seen)
-                (older, revision) = await ReadOlderAsync(rule, place, isLocal: false, cancellationToken).InPlace();
+            (List<KeyValue>? older, long revision) = await ReadOlderAsync(rule, entry, isLocal: true, cancellationToken).InPlace();
+            if (revision < seenRevision)
+                (older, revision) = await ReadOlderAsync(rule, entry, isLocal: false, cancellationToken).InPlace();
             if (older is null)
                 return (WaitResult.Lost, null);
-            if (rule.Next(Keys, older) is not { } awaited)
+            if (rule.ChangeToAwait(Keys, older) is not { } awaited)
             {
-                bool isIntact = !rule.MustSignal || await SignalAsync(place, cancellationToken).InPlace();
+                bool isIntact = !rule.MustSignal || await SignalAsync(entry, cancellationToken).InPlace();
                 return (isIntact ? WaitResult.Acquired : WaitResult.Lost, null);
             }
             ticket.MarkBlocked();
-            if (deadline.IsOver)
-                return (WaitResult.TimedOut, awaited.Before);
-            if (awaited.IsOne && localWaiters.Find(awaited.Before) is { } predecessor)
+            if (deadline.IsExpired)
+                return (WaitResult.TimedOut, awaited.Blocker);
+            if (awaited.IsSingleKeyDeletion && localWaiters.Find(awaited.Blocker) is { } predecessor)
             {
-                predecessor.Successor = place;
-                if (await deadline.UntilGoneAsync(predecessor, cancellationToken).InPlace() == place)
+                predecessor.Successor = entry;
+                if (await deadline.WaitForReleaseAsync(predecessor, cancellationToken).InPlace() == entry)
                     return (WaitResult.Acquired, null);
             }
             else
-                await deadline.UntilChangedAsync(store, awaited.Keys, revision, awaited.OnlyDeletes, cancellationToken).InPlace();
-            seen = revision;
+                await deadline.WaitForChangeAsync(store, awaited.Keys, revision, awaited.OnlyDeletes, cancellationToken).InPlace();
+            seenRevision = revision;
         }
     }
 
     // Reads the keys older than the caller's key, newest first, and only as many as the rule needs. If the caller has no entry, it reads from the
     // newest key. The list is null if the caller's key is not in the queue.
     private async ValueTask<(List<KeyValue>? Older, long Revision)> ReadOlderAsync(
-        WaitRule rule, WaitEntry? own, bool isLocal, CancellationToken cancellationToken)
+        WaitRule rule, WaitEntry? ownEntry, bool isLocal, CancellationToken cancellationToken)
     {
         for (int limit = (int)Math.Min(int.MaxValue, rule.PageSize + 1L); ; limit = Grow(limit))
         {
@@ -234,16 +235,16 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
             {
                 SortBy = SortBy.CreateRevision,
                 Descending = true,
-                CreateRevisionMax = own?.Revision ?? 0,
+                CreateRevisionMax = ownEntry?.Revision ?? 0,
                 Limit = limit,
                 KeysOnly = !rule.ReadsValues && limit > PageWithValuesMax,
                 Serializable = isLocal,
             };
             RangeResult found = rule.KeyPrefix.Length == 0
                 ? await store.RangeAsync(Keys, newestFirst, cancellationToken).InPlace()
-                : await ReadOutsidePrefixAsync(rule.KeyPrefix, own, newestFirst, cancellationToken).InPlace();
-            List<KeyValue> older = await ContendersAsync(found, newestFirst, cancellationToken).InPlace();
-            if (own is not null && older.RemoveAll(pair => pair.CreateRevision == own.Revision) == 0)
+                : await ReadOutsidePrefixAsync(rule.KeyPrefix, ownEntry, newestFirst, cancellationToken).InPlace();
+            List<KeyValue> older = await SelectContendersAsync(found, newestFirst, cancellationToken).InPlace();
+            if (ownEntry is not null && older.RemoveAll(pair => pair.CreateRevision == ownEntry.Revision) == 0)
                 return (null, found.Revision);
             if (!found.More || rule.CanDecide(older))
                 return (older, found.Revision);
@@ -251,30 +252,31 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     }
 
     // Reads a page from each side of a prefix, and the caller's own key, at one revision.
-    private async ValueTask<RangeResult> ReadOutsidePrefixAsync(string prefix, WaitEntry? own, RangeOptions page, CancellationToken cancellationToken)
+    private async ValueTask<RangeResult> ReadOutsidePrefixAsync(
+        string prefix, WaitEntry? ownEntry, RangeOptions page, CancellationToken cancellationToken)
     {
         KeyRange skipped = KeyRange.Prefix($"{name}/{prefix}");
         List<KeyRange> ranges = [KeyRange.Between(skipped.End!.Value, Keys.End!.Value), KeyRange.Between(_prefix, skipped.Start)];
-        if (own is not null)
-            ranges.Add(KeyRange.Single(own.Key));
+        if (ownEntry is not null)
+            ranges.Add(KeyRange.Single(ownEntry.Key));
         Transaction read = Transaction.Always([.. ranges.Select(range => Operation.Range(range, page))]);
         TransactionResult result = await store.TransactAsync(read, cancellationToken).InPlace();
         RangeResult[] pages = [.. result.Results.Cast<RangeResult>()];
         return new RangeResult
         {
             Revision = result.Revision,
-            Count = pages.Sum(static one => one.Count),
-            More = pages.Any(static one => one.More),
-            Items = [.. pages.SelectMany(static one => one.Items)],
+            Count = pages.Sum(static part => part.Count),
+            More = pages.Any(static part => part.More),
+            Items = [.. pages.SelectMany(static part => part.Items)],
         };
     }
 
-    private async ValueTask<bool> SignalAsync(WaitEntry place, CancellationToken cancellationToken)
+    private async ValueTask<bool> SignalAsync(WaitEntry entry, CancellationToken cancellationToken)
     {
-        PutOptions kept = new() { Lease = place.Lease.Id, KeepsValue = true };
-        Transaction signal = Transaction.When(place.Guard, place.LeaseGuard).Then(Operation.Put(place.Key, default, kept));
+        PutOptions keepValue = new() { Lease = entry.Lease.Id, KeepsValue = true };
+        Transaction signal = Transaction.When(entry.Guard, entry.LeaseGuard).Then(Operation.Put(entry.Key, default, keepValue));
         return await store.TryCommitAsync(signal, cancellationToken).InPlace() is null or { Succeeded: true };
     }
 
-    private sealed record Waiter(WaitRule Rule, ReadOnlyMemory<byte> Value, WaitDeadline WaitDeadline, Admission.Ticket Ticket);
+    private sealed record Waiter(WaitRule Rule, ReadOnlyMemory<byte> Value, WaitDeadline WaitDeadline, WaiterAdmission.Ticket Ticket);
 }

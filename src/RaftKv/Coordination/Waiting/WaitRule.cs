@@ -30,35 +30,38 @@ internal abstract class WaitRule
     public static WaitRule Limited(int countMax) => new LimitedRule(countMax);
 
     /// <summary>Whether a new caller may proceed without reading the wait queue, given its length including that caller.</summary>
-    public abstract bool IsFirst(long count);
+    public abstract bool AdmitsImmediately(long count);
 
-    /// <summary>Whether the newest of the older keys determine the result of <see cref="Next"/>, so that the rest need not be read.</summary>
+    /// <summary>
+    /// Whether the newest of the older keys determine the result of <see cref="ChangeToAwait"/>, so that the rest need not be read.
+    /// </summary>
     public virtual bool CanDecide(IReadOnlyList<KeyValue> older) => older.Count >= PageSize;
 
     /// <summary>Whether a caller that may proceed after reading the queue must first rewrite its key, as a signal to later callers.</summary>
     public virtual bool MustSignal => false;
 
     /// <summary>The change to wait for, or null if the caller may proceed.</summary>
-    /// <param name="line">The range of the wait queue.</param>
+    /// <param name="queueRange">The range of the wait queue.</param>
     /// <param name="older">The older keys, newest first.</param>
-    public abstract Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older);
+    public abstract AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> older);
 
     /// <summary>A change to wait for, and the key that blocks the caller.</summary>
-    internal sealed record Awaited(KeyRange Keys, bool OnlyDeletes, KeyValue Before)
+    internal sealed record AwaitedChange(KeyRange Keys, bool OnlyDeletes, KeyValue Blocker)
     {
         /// <summary>Whether the caller waits only for the deletion of that key.</summary>
-        public bool IsOne => OnlyDeletes && Keys.IsSingle;
+        public bool IsSingleKeyDeletion => OnlyDeletes && Keys.IsSingle;
     }
 
-    private static Awaited? UntilDeleted(KeyValue? before) =>
-        before is null ? null : new Awaited(KeyRange.Single(before.Key), OnlyDeletes: true, before);
+    private static AwaitedChange? UntilDeleted(KeyValue? blocker) =>
+        blocker is null ? null : new AwaitedChange(KeyRange.Single(blocker.Key), OnlyDeletes: true, blocker);
 
     private sealed class ExclusiveRule : WaitRule
     {
-        public override bool IsFirst(long count) => count == 1;
+        public override bool AdmitsImmediately(long count) => count == 1;
 
         // The predecessor may give up while older keys remain, so the wait queue is read again after its deletion.
-        public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) => UntilDeleted(older.Count == 0 ? null : older[0]);
+        public override AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> older) =>
+            UntilDeleted(older.Count == 0 ? null : older[0]);
     }
 
     // Only exclusive callers block a shared one. Shared keys have a prefix, so that a caller can skip all of them. Earlier releases write shared
@@ -72,35 +75,36 @@ internal abstract class WaitRule
 
         public override bool ReadsValues => true;
 
-        public override bool IsFirst(long count) => count == 1;
+        public override bool AdmitsImmediately(long count) => count == 1;
 
         public override bool CanDecide(IReadOnlyList<KeyValue> older) => older.Any(IsExclusive);
 
-        public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) => UntilDeleted(older.FirstOrDefault(IsExclusive));
+        public override AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> older) =>
+            UntilDeleted(older.FirstOrDefault(IsExclusive));
 
         private static bool IsExclusive(KeyValue pair) => !pair.Value.Span.SequenceEqual(SharedValue);
     }
 
     private sealed class UnlimitedRule : WaitRule
     {
-        public override bool IsFirst(long count) => true;
+        public override bool AdmitsImmediately(long count) => true;
 
-        public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) => null;
+        public override AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> older) => null;
     }
 
     private sealed class LimitedRule(int countMax) : WaitRule
     {
         public override int PageSize => (int)Math.Min(int.MaxValue, countMax + 1L);
 
-        public override bool IsFirst(long count) => count <= countMax;
+        public override bool AdmitsImmediately(long count) => count <= countMax;
 
         public override bool MustSignal => true;
 
         // Any holder may leave first, so the first waiter watches the whole queue. Each later waiter watches only its predecessor's key, which the
         // predecessor rewrites when it acquires a slot.
-        public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) =>
+        public override AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> older) =>
             older.Count < countMax ? null
-            : older.Count == countMax ? new Awaited(line, OnlyDeletes: true, older[0])
-            : new Awaited(KeyRange.Single(older[0].Key), OnlyDeletes: false, older[0]);
+            : older.Count == countMax ? new AwaitedChange(queueRange, OnlyDeletes: true, older[0])
+            : new AwaitedChange(KeyRange.Single(older[0].Key), OnlyDeletes: false, older[0]);
     }
 }

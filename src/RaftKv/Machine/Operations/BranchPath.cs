@@ -10,9 +10,9 @@ namespace RaftKv.Machine;
 internal sealed class BranchPath
 {
     // Shared by all operations that are not transactions. It is never asked for a branch.
-    private static readonly BranchPath Straight = new();
+    private static readonly BranchPath Empty = new();
 
-    private readonly List<bool> _holds = [];
+    private readonly List<bool> _outcomes = [];
     private int _position;
 
     private BranchPath()
@@ -23,65 +23,65 @@ internal sealed class BranchPath
     public static BranchPath Of(Operation operation, IStoreView view)
     {
         if (operation is not TransactionOperation)
-            return Straight;
+            return Empty;
         BranchPath path = new();
-        path.Judge(operation, view);
+        path.Evaluate(operation, view);
         return path;
     }
 
     /// <summary>Whether the conditions of the next transaction in execution order are true.</summary>
-    public bool Next() => _holds[_position++];
+    public bool Next() => _outcomes[_position++];
 
     /// <summary>Rewinds to the outermost transaction.</summary>
-    public BranchPath FromStart()
+    public BranchPath Rewind()
     {
-        if (this != Straight)
+        if (this != Empty)
             _position = 0;
         return this;
     }
 
-    public static IReadOnlyList<Operation> Branch(Transaction transaction, bool holds) => holds ? transaction.Success : transaction.Failure;
+    public static IReadOnlyList<Operation> Branch(Transaction transaction, bool succeeded) => succeeded ? transaction.Success : transaction.Failure;
 
-    private void Judge(Operation operation, IStoreView view)
+    private void Evaluate(Operation operation, IStoreView view)
     {
         if (operation is not TransactionOperation nested)
             return;
-        bool holds = true;
-        for (int i = 0; i < nested.Transaction.Compares.Count && holds; i++)
-            holds = Holds(nested.Transaction.Compares[i], view);
-        _holds.Add(holds);
-        foreach (Operation inner in Branch(nested.Transaction, holds))
-            Judge(inner, view);
+        bool succeeded = true;
+        for (int i = 0; i < nested.Transaction.Compares.Count && succeeded; i++)
+            succeeded = IsSatisfied(nested.Transaction.Compares[i], view);
+        _outcomes.Add(succeeded);
+        foreach (Operation inner in Branch(nested.Transaction, succeeded))
+            Evaluate(inner, view);
     }
 
     // Reads one value at a time, because a range may not fit in memory.
-    private static bool Holds(Compare compare, IStoreView view)
+    private static bool IsSatisfied(Compare compare, IStoreView view)
     {
         if (compare.Keys.IsSingle)
-            return Holds(compare, view, compare.Keys.Start, view.GetMetadata(compare.Keys.Start.Span));
+            return IsSatisfied(compare, view, compare.Keys.Start, view.GetMetadata(compare.Keys.Start.Span));
         bool isEmpty = true;
         foreach (Storage.Mvcc.KeyValue pair in Queries.Keys(view, compare.Keys, revision: 0))
         {
             isEmpty = false;
-            if (!Holds(compare, view, pair.Key, new KeyMetadata(pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease)))
+            if (!IsSatisfied(compare, view, pair.Key, new KeyMetadata(pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease)))
                 return false;
         }
-        return !isEmpty || HoldsForMissing(compare);
+        return !isEmpty || IsSatisfiedIfMissing(compare);
     }
 
-    private static bool Holds(Compare compare, IStoreView view, ReadOnlyMemory<byte> key, in KeyMetadata found) => compare.Target switch
+    private static bool IsSatisfied(Compare compare, IStoreView view, ReadOnlyMemory<byte> key, in KeyMetadata found) => compare.Target switch
     {
-        _ when found.Version == 0 => HoldsForMissing(compare),
-        CompareTarget.Version => compare.HoldsFor(found.Version),
-        CompareTarget.CreateRevision => compare.HoldsFor(found.CreateRevision),
-        CompareTarget.ModRevision => compare.HoldsFor(found.ModRevision),
-        CompareTarget.Lease => compare.HoldsFor(found.Lease),
-        _ => compare.HoldsFor(Queries.Value(view, key).Span),
+        _ when found.Version == 0 => IsSatisfiedIfMissing(compare),
+        CompareTarget.Version => compare.IsSatisfiedBy(found.Version),
+        CompareTarget.CreateRevision => compare.IsSatisfiedBy(found.CreateRevision),
+        CompareTarget.ModRevision => compare.IsSatisfiedBy(found.ModRevision),
+        CompareTarget.Lease => compare.IsSatisfiedBy(found.Lease),
+        _ => compare.IsSatisfiedBy(Queries.Value(view, key).Span),
     };
 
-    private static bool HoldsForMissing(Compare compare)
+    private static bool IsSatisfiedIfMissing(Compare compare)
     {
         bool isValue = compare.Target == CompareTarget.Value;
-        return !isValue && compare.HoldsFor(0);
+        return !isValue && compare.IsSatisfiedBy(0);
     }
 }

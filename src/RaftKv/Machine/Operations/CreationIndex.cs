@@ -26,7 +26,7 @@ internal sealed class CreationIndex
     private readonly List<SortedKeys> _ranges = [];
 
     /// <summary>How many keys and changes have been visited to build and update the index.</summary>
-    public long Visited { get; private set; }
+    public long VisitedCount { get; private set; }
 
     /// <summary>Returns the same result as the snapshot would, or null if the index cannot serve the query.</summary>
     public Found? TryRange(MvccReadTransaction snapshot, RangeQuery query)
@@ -58,7 +58,7 @@ internal sealed class CreationIndex
     // Returns the range as of the snapshot. Returns null if it is too large, or if a concurrent read has moved it to a newer revision.
     private SortedKeys? Update(MvccReadTransaction snapshot, RangeQuery query, long count)
     {
-        SortedKeys? range = _ranges.Find(known => known.Serves(query));
+        SortedKeys? range = _ranges.Find(cached => cached.Matches(query));
         if (range?.Revision > snapshot.Revision)
             return null;
         if (range is not null)
@@ -69,7 +69,7 @@ internal sealed class CreationIndex
             return null;
         range.Revision = snapshot.Revision;
         _ranges.Add(range);
-        for (long bytes = _ranges.Sum(static known => known.Bytes); bytes > BytesMax; _ranges.RemoveAt(0))
+        for (long bytes = _ranges.Sum(static cached => cached.Bytes); bytes > BytesMax; _ranges.RemoveAt(0))
             bytes -= _ranges[0].Bytes;
         return range;
     }
@@ -78,17 +78,17 @@ internal sealed class CreationIndex
     {
         if (range.Revision < snapshot.CompactedRevision)
             return false;
-        long end = Visited + changesMax;
+        long end = VisitedCount + changesMax;
         if (range.Revision < snapshot.Revision)
         {
             snapshot.VisitChanges(range.Revision + 1, (revision, kind, key) =>
             {
                 if (range.Keys.Contains(key))
                     range.Apply(kind, key.ToArray(), revision);
-                return ++Visited < end;
+                return ++VisitedCount < end;
             });
         }
-        return Visited < end;
+        return VisitedCount < end;
     }
 
     private SortedKeys Scan(MvccReadTransaction snapshot, RangeQuery query)
@@ -98,7 +98,7 @@ internal sealed class CreationIndex
         foreach (Storage.Mvcc.KeyValue pair in Queries.Keys(new SnapshotView(snapshot), keys, revision: 0).TakeWhile(_ => range.Bytes <= BytesMax))
         {
             range.Apply(ChangeKind.Put, pair.Key.ToArray(), pair.CreateRevision);
-            Visited++;
+            VisitedCount++;
         }
         return range;
     }
@@ -106,11 +106,11 @@ internal sealed class CreationIndex
     // The sign is -1 for descending order. Keys with the same create revision are in ascending order either way, as in a scan.
     private sealed class SortedKeys(KeyRange keys, int sign)
     {
-        private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create(static (one, other) => one.AsSpan().SequenceCompareTo(other));
+        private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create(static (left, right) => left.AsSpan().SequenceCompareTo(right));
 
         private readonly SortedDictionary<byte[], long> _ranks = new(KeyOrder);
         private readonly SortedSet<(long Rank, byte[] Key)> _sorted = new(Comparer<(long Rank, byte[] Key)>.Create(
-            static (one, other) => one.Rank != other.Rank ? one.Rank.CompareTo(other.Rank) : KeyOrder.Compare(one.Key, other.Key)));
+            static (left, right) => left.Rank != right.Rank ? left.Rank.CompareTo(right.Rank) : KeyOrder.Compare(left.Key, right.Key)));
 
         public KeyRange Keys => keys;
 
@@ -120,7 +120,7 @@ internal sealed class CreationIndex
 
         public int Count => _ranks.Count;
 
-        public bool Serves(RangeQuery query) => (query.Order == RangeOrder.Descending) == (sign < 0)
+        public bool Matches(RangeQuery query) => (query.Order == RangeOrder.Descending) == (sign < 0)
             && query.Key.Span.SequenceEqual(keys.Start.Span) && query.RangeEnd.Span.SequenceEqual(Queries.End(keys).Span);
 
         public void Apply(ChangeKind kind, byte[] key, long revision)

@@ -23,9 +23,9 @@ internal static class DroppedValues
 
     /// <summary>Checks the pairs that were read from a snapshot at a revision, which is 0 or less for the newest one.</summary>
     /// <exception cref="CompactedException">A value was dropped.</exception>
-    public static void Require(MvccReadTransaction snapshot, long revision, IReadOnlyList<Storage.Mvcc.KeyValue> pairs)
+    public static void ThrowIfDropped(MvccReadTransaction snapshot, long revision, IReadOnlyList<Storage.Mvcc.KeyValue> pairs)
     {
-        if (revision > 0 && Find(snapshot, revision, pairs.Where(static pair => pair.ValueLength == 0).Select(Queries.Pair)) is { } dropped)
+        if (revision > 0 && Find(snapshot, revision, pairs.Where(static pair => pair.ValueLength == 0).Select(Queries.ToPair)) is { } dropped)
             throw dropped;
     }
 
@@ -36,17 +36,17 @@ internal static class DroppedValues
     /// <summary>Returns the error for the first dropped value in a response, or null. The snapshot must be newer than the response.</summary>
     public static CompactedException? Find(MvccReadTransaction snapshot, Operation operation, OperationResult result) => (operation, result) switch
     {
-        (RangeOperation { ReadsPast: true } range, RangeResult found) =>
+        (RangeOperation { ReadsHistory: true } range, RangeResult found) =>
             Find(snapshot, range.Revision, found.Items.Where(static pair => pair.Value.IsEmpty)),
-        (TransactionOperation nested, TransactionResult ran) => BranchPath.Branch(nested.Transaction, ran.Succeeded)
-            .Zip(ran.Results, (inner, response) => Find(snapshot, inner, response)).FirstOrDefault(static dropped => dropped is not null),
+        (TransactionOperation nested, TransactionResult nestedResult) => BranchPath.Branch(nested.Transaction, nestedResult.Succeeded)
+            .Zip(nestedResult.Results, (inner, response) => Find(snapshot, inner, response)).FirstOrDefault(static dropped => dropped is not null),
         _ => null,
     };
 
-    private static CompactedException? Find(MvccReadTransaction snapshot, long revision, IEnumerable<KeyValue> empty)
+    private static CompactedException? Find(MvccReadTransaction snapshot, long revision, IEnumerable<KeyValue> emptyPairs)
     {
         TransientValues[]? rules = null;
-        foreach (KeyValue pair in empty)
+        foreach (KeyValue pair in emptyPairs)
         {
             if (!MayBeDropped(rules ??= TransientRecords.Read(snapshot), pair.Key))
                 continue;

@@ -12,7 +12,7 @@ namespace RaftKv.Machine;
 internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
 {
     // All puts of a transaction that return no pair have the same result.
-    private PutResult? _put;
+    private PutResult? _cachedPutResult;
 
     // The response budget of a read-only transaction. It is negative once the response is too large.
     private long _readBytesLeft = long.MaxValue;
@@ -21,12 +21,12 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     /// How many bytes of large responses may still be built. Beyond that, a command is still applied, but its caller gets no response data. The limit
     /// may differ between members, because sessions never keep large responses.
     /// </summary>
-    public long AnswerBytesLeft { get; set; } = long.MaxValue;
+    public long ResponseBytesLeft { get; set; } = long.MaxValue;
 
     /// <summary>Runs a read-only transaction on a snapshot.</summary>
-    public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long answerBytesMax, CreationIndex? index = null)
+    public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long responseBytesMax, CreationIndex? index = null)
     {
-        OperationRunner runner = new(new SnapshotView(snapshot, index), writer: null) { _readBytesLeft = answerBytesMax };
+        OperationRunner runner = new(new SnapshotView(snapshot, index), writer: null) { _readBytesLeft = responseBytesMax };
         StoreResult result = runner.Run(Operation.Nested(transaction));
         return runner._readBytesLeft < 0 ? runner.Refuse(StoreStatus.AnswerTooLarge, 0) : result;
     }
@@ -37,43 +37,43 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     /// <param name="isAwaited">
     /// Whether a caller waits for the response. If not, the reads are skipped, and the result reports only whether the operation ran.
     /// </param>
-    /// <param name="isStamped">Whether a session keeps the response if it is small. Every member must then build it.</param>
-    public StoreResult Run(Operation operation, int format, bool isAwaited, bool isStamped = false)
+    /// <param name="hasSession">Whether a session keeps the response if it is small. Every member must then build it.</param>
+    public StoreResult Run(Operation operation, int format, bool isAwaited, bool hasSession = false)
     {
         BranchPath path = BranchPath.Of(operation, view);
-        if (Refusal(operation, path) is { } refusal)
+        if (Validate(operation, path) is { } refusal)
             return refusal;
-        bool isBound = format >= MachineFormat.Second;
-        // A single pair cannot exceed AnswerSize.BytesMax, which is twice the largest request. Measure it only if a response is built.
-        bool isMeasured = AnswerSize.PairsMax(operation) > (isStamped || isAwaited ? 0 : 1) && (isBound || isAwaited);
-        long size = isMeasured ? AnswerSize.Of(operation, path.FromStart(), view) : 0;
-        bool isTooLarge = size > AnswerSize.BytesMax;
-        bool isLarge = size > SessionSlot.AnswerBytesMax;
-        if (isTooLarge && isBound)
+        bool enforcesLimit = format >= MachineFormat.Second;
+        // A single pair cannot exceed ResponseSize.BytesMax, which is twice the largest request. Measure it only if a response is built.
+        bool isMeasured = ResponseSize.PairsMax(operation) > (hasSession || isAwaited ? 0 : 1) && (enforcesLimit || isAwaited);
+        long size = isMeasured ? ResponseSize.Of(operation, path.Rewind(), view) : 0;
+        bool isTooLarge = size > ResponseSize.BytesMax;
+        bool isLarge = size > SessionSlot.ResponseBytesMax;
+        if (isTooLarge && enforcesLimit)
             return Refuse(StoreStatus.AnswerTooLarge, 0);
         if (isAwaited && isLarge && !isTooLarge)
         {
-            isTooLarge = AnswerBytesLeft <= 0;
-            AnswerBytesLeft -= size;
+            isTooLarge = ResponseBytesLeft <= 0;
+            ResponseBytesLeft -= size;
         }
-        if ((isAwaited || (isStamped && !isLarge)) && !isTooLarge)
-            return Done(Execute(operation, path.FromStart()), isLarge: isLarge);
-        long before = view.Revision;
-        Write(operation, path.FromStart());
+        if ((isAwaited || (hasSession && !isLarge)) && !isTooLarge)
+            return Success(Execute(operation, path.Rewind()), isLarge: isLarge);
+        long revisionBefore = view.Revision;
+        Write(operation, path.Rewind());
         if (!isTooLarge)
-            return Done(null, isLarge: isLarge);
-        WriteEffect effect = EffectSince(before);
+            return Success(null, isLarge: isLarge);
+        WriteEffect effect = EffectSince(revisionBefore);
 
         // Reject the operation outright: it changed nothing, and its response would be too large on every retry.
-        if (effect == WriteEffect.Unchanged && size > AnswerSize.BytesMax)
+        if (effect == WriteEffect.Unchanged && size > ResponseSize.BytesMax)
             return Refuse(StoreStatus.AnswerTooLarge, 0);
-        return Done(null, StoreStatus.AppliedUnanswered, (long)effect, isLarge);
+        return Success(null, StoreStatus.AppliedUnanswered, (long)effect, isLarge);
     }
 
     /// <summary>What has happened to the keys since the store was at a revision.</summary>
     public WriteEffect EffectSince(long revision) => view.Revision == revision ? WriteEffect.Unchanged : WriteEffect.Changed;
 
-    public StoreResult Done(OperationResult? operation, StoreStatus status = StoreStatus.Applied, long number = 0, bool isLarge = false) => new()
+    public StoreResult Success(OperationResult? operation, StoreStatus status = StoreStatus.Applied, long number = 0, bool isLarge = false) => new()
     {
         IsLarge = isLarge,
         Number = number,
@@ -103,13 +103,13 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     private StoreResult Run(Operation operation)
     {
         BranchPath path = BranchPath.Of(operation, view);
-        if (Refusal(operation, path) is { } refusal)
+        if (Validate(operation, path) is { } refusal)
             return refusal;
-        return Done(Execute(operation, path.FromStart()));
+        return Success(Execute(operation, path.Rewind()));
     }
 
     // Checks that the revisions, leases and keys that the selected branches need exist.
-    private StoreResult? Refusal(Operation operation, BranchPath path)
+    private StoreResult? Validate(Operation operation, BranchPath path)
     {
         switch (operation)
         {
@@ -117,12 +117,12 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
                 return Refuse(range.Revision < view.CompactedRevision ? StoreStatus.Compacted : StoreStatus.FutureRevision, range.Revision);
             case PutOperation { Lease: not 0 } put when !view.HasLease(put.Lease):
                 return Refuse(StoreStatus.LeaseNotFound, put.Lease);
-            case PutOperation put when (put.KeepsValue || put.KeepsLease) && !Queries.Has(view, put.Key):
+            case PutOperation put when (put.KeepsValue || put.KeepsLease) && !Queries.Exists(view, put.Key):
                 return Refuse(StoreStatus.KeyNotFound, 0);
             case TransactionOperation nested:
                 foreach (Operation inner in BranchPath.Branch(nested.Transaction, path.Next()))
                 {
-                    if (Refusal(inner, path) is { } refusal)
+                    if (Validate(inner, path) is { } refusal)
                         return refusal;
                 }
                 return null;
@@ -164,47 +164,47 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         if (_readBytesLeft < 0)
             return new RangeResult { Revision = view.Revision, Items = [], Count = 0, More = true };
         Storage.Mvcc.RangeResult found = view.Range(Queries.Range(range.Keys, range.Options, Math.Max(1, _readBytesLeft)));
-        long bytes = found.Items.Sum(pair => (long)AnswerSize.PairBytes + pair.Key.Length + pair.Value.Length);
+        long bytes = found.Items.Sum(pair => (long)ResponseSize.PairBytes + pair.Key.Length + pair.Value.Length);
         _readBytesLeft = found.IsCut ? -1 : _readBytesLeft - bytes;
-        return Queries.Result(found, view.Revision);
+        return Queries.ToResult(found, view.Revision);
     }
 
     private PutResult Put(PutOperation put)
     {
-        KeyValue? previous = put.ReturnPrevious ? Newest(KeyRange.Single(put.Key)).FirstOrDefault() : null;
+        KeyValue? previous = put.ReturnPrevious ? ReadLatest(KeyRange.Single(put.Key)).FirstOrDefault() : null;
         Store(put);
         long revision = view.Revision;
         if (previous is not null)
             return new PutResult { Revision = revision, Previous = previous };
-        return _put?.Revision == revision ? _put : _put = new PutResult { Revision = revision };
+        return _cachedPutResult?.Revision == revision ? _cachedPutResult : _cachedPutResult = new PutResult { Revision = revision };
     }
 
     private void Store(PutOperation put)
     {
         Invariant.Check(writer is not null);
-        KeyValue? kept = put.KeepsValue || put.KeepsLease ? Newest(KeyRange.Single(put.Key))[0] : null;
-        long lease = put.KeepsLease ? kept!.Lease : put.Lease;
-        writer.Put(put.Key, put.KeepsValue ? kept!.Value : put.Value, lease);
+        KeyValue? existing = put.KeepsValue || put.KeepsLease ? ReadLatest(KeyRange.Single(put.Key))[0] : null;
+        long lease = put.KeepsLease ? existing!.Lease : put.Lease;
+        writer.Put(put.Key, put.KeepsValue ? existing!.Value : put.Value, lease);
     }
 
     private DeleteResult Delete(DeleteOperation delete)
     {
         Invariant.Check(writer is not null);
-        KeyValue[] previous = delete.ReturnPrevious ? Newest(delete.Keys) : [];
+        KeyValue[] previous = delete.ReturnPrevious ? ReadLatest(delete.Keys) : [];
         long deleted = writer.Delete(delete.Keys);
         return new DeleteResult { Revision = view.Revision, Deleted = deleted, Previous = previous };
     }
 
     private TransactionResult Transact(Transaction transaction, BranchPath path)
     {
-        bool holds = path.Next();
-        IReadOnlyList<Operation> branch = BranchPath.Branch(transaction, holds);
+        bool succeeded = path.Next();
+        IReadOnlyList<Operation> branch = BranchPath.Branch(transaction, succeeded);
         List<OperationResult> results = new(branch.Count);
         foreach (Operation inner in branch)
             results.Add(Execute(inner, path));
-        return new TransactionResult { Revision = view.Revision, Succeeded = holds, Results = results };
+        return new TransactionResult { Revision = view.Revision, Succeeded = succeeded, Results = results };
     }
 
-    private KeyValue[] Newest(KeyRange keys) =>
-        Queries.Pairs(view.Range(Queries.Page(keys, revision: 0, limit: 0, keysOnly: false)).Items);
+    private KeyValue[] ReadLatest(KeyRange keys) =>
+        Queries.ToPairs(view.Range(Queries.Page(keys, revision: 0, limit: 0, keysOnly: false)).Items);
 }

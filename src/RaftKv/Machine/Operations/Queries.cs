@@ -8,10 +8,10 @@ internal static class Queries
     private static readonly byte[] NoEnd = [0];
 
     // The page size of scans that read only keys.
-    private const int KeysAtOnce = 256;
+    private const int KeysPerPage = 256;
 
     // The start and end of an empty range. It is not a zero byte, because that end means an unbounded range.
-    private static readonly byte[] Nowhere = [1];
+    private static readonly byte[] EmptyRangeBound = [1];
 
     /// <summary>A query for pairs that skips counting the rest of the range.</summary>
     public static RangeQuery Page(KeyRange keys, long revision, int limit, bool keysOnly, long bytesMax = 0) => new()
@@ -43,10 +43,11 @@ internal static class Queries
     };
 
     /// <summary>A query for the next page of a range, in key order.</summary>
-    public static RangeQuery Part(KeyRange rest, RangeOptions options, long limit, bool keysOnly, long bytesMax, Memory<byte> buffer) => new()
+    public static RangeQuery NextPage(
+        KeyRange remaining, RangeOptions options, long limit, bool keysOnly, long bytesMax, Memory<byte> buffer) => new()
     {
-        Key = Start(rest),
-        RangeEnd = End(rest),
+        Key = Start(remaining),
+        RangeEnd = End(remaining),
         Revision = options.Revision,
         Limit = limit,
         BytesMax = bytesMax,
@@ -65,24 +66,24 @@ internal static class Queries
     /// <summary>Enumerates the pairs of a range without their values, in key order. Only one page is in memory at a time.</summary>
     public static IEnumerable<Storage.Mvcc.KeyValue> Keys(IStoreView view, KeyRange keys, long revision)
     {
-        for (KeyRange? rest = keys; rest is not null;)
+        for (KeyRange? remaining = keys; remaining is not null;)
         {
-            Storage.Mvcc.RangeResult page = view.Range(Page(rest, revision, KeysAtOnce, keysOnly: true));
+            Storage.Mvcc.RangeResult page = view.Range(Page(remaining, revision, KeysPerPage, keysOnly: true));
             foreach (Storage.Mvcc.KeyValue pair in page.Items)
                 yield return pair;
-            rest = page.More ? rest.After(page.Items[^1].Key) : null;
+            remaining = page.More ? remaining.After(page.Items[^1].Key) : null;
         }
     }
 
     /// <summary>Whether a key exists.</summary>
-    public static bool Has(IStoreView view, ReadOnlyMemory<byte> key) => view.GetMetadata(key.Span).Version > 0;
+    public static bool Exists(IStoreView view, ReadOnlyMemory<byte> key) => view.GetMetadata(key.Span).Version > 0;
 
     /// <summary>The newest value of an existing key.</summary>
     public static ReadOnlyMemory<byte> Value(IStoreView view, ReadOnlyMemory<byte> key) =>
         view.Range(new RangeQuery { Key = key }).Items[0].Value;
 
     /// <summary>The start of a range in the store's encoding.</summary>
-    public static ReadOnlyMemory<byte> Start(KeyRange keys) => IsAmbiguous(keys) ? Nowhere : keys.Start;
+    public static ReadOnlyMemory<byte> Start(KeyRange keys) => IsAmbiguous(keys) ? EmptyRangeBound : keys.Start;
 
     /// <summary>The end of a range in the store's encoding: empty for a single key, and one zero byte for an unbounded range.</summary>
     public static ReadOnlyMemory<byte> End(KeyRange keys)
@@ -91,21 +92,21 @@ internal static class Queries
             return default;
         if (keys.End is not { } end)
             return NoEnd;
-        return IsAmbiguous(keys) ? Nowhere : end;
+        return IsAmbiguous(keys) ? EmptyRangeBound : end;
     }
 
-    public static RangeResult Result(Storage.Mvcc.RangeResult found, long revision) =>
-        new() { Revision = revision, Items = Pairs(found.Items), Count = found.Count, More = found.More };
+    public static RangeResult ToResult(Storage.Mvcc.RangeResult found, long revision) =>
+        new() { Revision = revision, Items = ToPairs(found.Items), Count = found.Count, More = found.More };
 
-    public static KeyValue[] Pairs(IReadOnlyList<Storage.Mvcc.KeyValue> found)
+    public static KeyValue[] ToPairs(IReadOnlyList<Storage.Mvcc.KeyValue> found)
     {
         KeyValue[] pairs = new KeyValue[found.Count];
         for (int i = 0; i < pairs.Length; i++)
-            pairs[i] = Pair(found[i]);
+            pairs[i] = ToPair(found[i]);
         return pairs;
     }
 
-    public static KeyValue Pair(Storage.Mvcc.KeyValue found) => new()
+    public static KeyValue ToPair(Storage.Mvcc.KeyValue found) => new()
     {
         Key = found.Key,
         Value = found.Value,
@@ -115,7 +116,7 @@ internal static class Queries
         Lease = found.Lease,
     };
 
-    public static KeyValue Pair(in KeyValueEntry found) => new()
+    public static KeyValue ToPair(in KeyValueEntry found) => new()
     {
         Key = found.Key,
         Value = found.Value,

@@ -16,7 +16,7 @@ internal sealed class SnapshotView(MvccReadTransaction snapshot, CreationIndex? 
     {
         Storage.Mvcc.RangeResult found = index?.TryRange(snapshot, query) ?? snapshot.Range(query);
         if (!query.KeysOnly)
-            DroppedValues.Require(snapshot, query.Revision, found.Items);
+            DroppedValues.ThrowIfDropped(snapshot, query.Revision, found.Items);
         return found;
     }
 

@@ -15,7 +15,7 @@ internal sealed class Session(long id)
 
     // The last log entry of each group. It is kept per group, so that the stored bytes do not depend on how entries were batched.
     private readonly List<long> _usedAt = [];
-    private readonly List<int> _changed = [];
+    private readonly List<int> _changedGroups = [];
 
     public long Id => id;
 
@@ -23,48 +23,48 @@ internal sealed class Session(long id)
     public long LastUsed { get; private set; }
 
     /// <summary>The size of the kept responses, in bytes.</summary>
-    public long AnswerBytes { get; private set; }
+    public long ResponseBytes { get; private set; }
 
     /// <summary>The session's memory, in bytes. It is the same on every member.</summary>
-    public long Bytes => AnswerBytes + (_slots.Count * SlotBytes);
+    public long Bytes => ResponseBytes + (_slots.Count * SlotBytes);
 
-    public int Groups => (_slots.Count + GroupSlots - 1) / GroupSlots;
+    public int GroupCount => (_slots.Count + GroupSlots - 1) / GroupSlots;
 
     public SessionSlot this[int slot] => slot < _slots.Count ? _slots[slot] : default;
 
-    /// <summary>Records the last write of a slot. Returns true for the first change since <see cref="Store"/>.</summary>
-    public bool Set(int slot, in SessionSlot last, long entry)
+    /// <summary>Records the last write of a slot. Returns true for the first change since <see cref="Save"/>.</summary>
+    public bool Set(int slot, in SessionSlot lastWrite, long logIndex)
     {
         while (_slots.Count <= slot)
             _slots.Add(default);
-        AnswerBytes += last.AnswerBytes - _slots[slot].AnswerBytes;
-        _slots[slot] = last;
-        LastUsed = entry;
-        UsedAt(slot / GroupSlots, entry);
-        return MarkChanged(slot / GroupSlots) && _changed.Count == 1;
+        ResponseBytes += lastWrite.ResponseBytes - _slots[slot].ResponseBytes;
+        _slots[slot] = lastWrite;
+        LastUsed = logIndex;
+        MarkUsed(slot / GroupSlots, logIndex);
+        return MarkChanged(slot / GroupSlots) && _changedGroups.Count == 1;
     }
 
-    /// <summary>Drops the responses that contain keys or values. Returns true for the first change since <see cref="Store"/>.</summary>
+    /// <summary>Drops the responses that contain keys or values. Returns true for the first change since <see cref="Save"/>.</summary>
     public bool DropPairs()
     {
-        bool wasUnchanged = _changed.Count == 0;
+        bool wasUnchanged = _changedGroups.Count == 0;
         for (int slot = 0; slot < _slots.Count; slot++)
         {
             if (_slots[slot].WithoutPairs() is not { } dropped)
                 continue;
-            AnswerBytes -= _slots[slot].AnswerBytes;
+            ResponseBytes -= _slots[slot].ResponseBytes;
             _slots[slot] = dropped;
             MarkChanged(slot / GroupSlots);
         }
-        return wasUnchanged && _changed.Count > 0;
+        return wasUnchanged && _changedGroups.Count > 0;
     }
 
     /// <summary>Writes each changed group to the store as a blob.</summary>
     /// <param name="transaction">The batch that changed them.</param>
     /// <param name="writer">The writer, whose buffer is reused for each group.</param>
-    public void Store(MvccWriteTransaction transaction, WireWriter writer)
+    public void Save(MvccWriteTransaction transaction, FieldWriter writer)
     {
-        foreach (int group in _changed)
+        foreach (int group in _changedGroups)
         {
             writer.Reuse();
             Write(writer, group);
@@ -72,22 +72,22 @@ internal sealed class Session(long id)
             Write(writer, group);
             transaction.PutBlob(BlobNames.Session(id, group), writer.Detach().Span);
         }
-        _changed.Clear();
+        _changedGroups.Clear();
     }
 
     /// <summary>Loads a stored group.</summary>
     public void Load(int group, ReadOnlyMemory<byte> blob)
     {
-        WireReader reader = new(blob);
-        long entry = reader.Varint(long.MaxValue);
-        LastUsed = Math.Max(LastUsed, entry);
-        UsedAt(group, entry);
+        FieldReader reader = new(blob);
+        long logIndex = reader.Varint(long.MaxValue);
+        LastUsed = Math.Max(LastUsed, logIndex);
+        MarkUsed(group, logIndex);
         while (_slots.Count < group * GroupSlots)
             _slots.Add(default);
         while (reader.Remaining > 0)
         {
             _slots.Add(SessionSlot.Read(ref reader));
-            AnswerBytes += _slots[^1].AnswerBytes;
+            ResponseBytes += _slots[^1].ResponseBytes;
         }
         Invariant.Check(reader.Complete);
     }
@@ -95,20 +95,20 @@ internal sealed class Session(long id)
     // Returns false if the group was already marked.
     private bool MarkChanged(int group)
     {
-        int place = _changed.BinarySearch(group);
-        if (place < 0)
-            _changed.Insert(~place, group);
-        return place < 0;
+        int index = _changedGroups.BinarySearch(group);
+        if (index < 0)
+            _changedGroups.Insert(~index, group);
+        return index < 0;
     }
 
-    private void UsedAt(int group, long entry)
+    private void MarkUsed(int group, long logIndex)
     {
         while (_usedAt.Count <= group)
             _usedAt.Add(0);
-        _usedAt[group] = entry;
+        _usedAt[group] = logIndex;
     }
 
-    private void Write(WireWriter writer, int group)
+    private void Write(FieldWriter writer, int group)
     {
         writer.Varint(_usedAt[group]);
         for (int slot = group * GroupSlots; slot < Math.Min(_slots.Count, (group + 1) * GroupSlots); slot++)

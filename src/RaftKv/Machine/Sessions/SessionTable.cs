@@ -20,13 +20,13 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     public const long BytesMax = 32 * 1024 * 1024;
 
     /// <summary>The limit for one session's responses. Beyond it, a slot keeps only that its write was applied. It is part of the format.</summary>
-    public const long AnswerBytesMax = 2 * 1024 * 1024;
+    public const long ResponseBytesMax = 2 * 1024 * 1024;
 
-    private const int PageBlobs = 1024;
+    private const int BlobsPerPage = 1024;
 
     private readonly Dictionary<long, Session> _sessions = [];
     private readonly List<Session> _changed = [];
-    private readonly WireWriter _writer = new();
+    private readonly FieldWriter _writer = new();
     private long _bytes;
 
     /// <summary>Loads the sessions from the store.</summary>
@@ -36,15 +36,15 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
         ReadOnlyMemory<byte> after = default;
         while (true)
         {
-            IReadOnlyList<NamedBlob> page = transaction.ListBlobs(BlobNames.Sessions.Span, after.Span, PageBlobs);
+            IReadOnlyList<NamedBlob> page = transaction.ListBlobs(BlobNames.Sessions.Span, after.Span, BlobsPerPage);
             foreach (NamedBlob blob in page)
             {
-                (long id, int group) = BlobNames.SessionOf(blob.Name.Span);
+                (long id, int group) = BlobNames.ParseSession(blob.Name.Span);
                 if (!table._sessions.TryGetValue(id, out Session? session))
                     table._sessions.Add(id, session = new Session(id));
                 session.Load(group, blob.Value);
             }
-            if (page.Count < PageBlobs)
+            if (page.Count < BlobsPerPage)
                 break;
             after = page[^1].Name;
         }
@@ -55,26 +55,26 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     public Session? Find(long id) => _sessions.GetValueOrDefault(id);
 
     /// <summary>Creates a session. If the table is full, it evicts the least recently used one.</summary>
-    public Session Begin(long id, MvccWriteTransaction transaction)
+    public Session Create(long id, MvccWriteTransaction transaction)
     {
         if (_sessions.Count == sessionsMax)
-            ForgetOldest(transaction);
-        Session begun = new(id);
-        _sessions.Add(id, begun);
-        return begun;
+            EvictOldest(transaction);
+        Session session = new(id);
+        _sessions.Add(id, session);
+        return session;
     }
 
     /// <summary>Records the last write of a session's slot, and its log entry.</summary>
-    public void Set(Session session, int slot, in SessionSlot last, long entry, MvccWriteTransaction transaction)
+    public void Set(Session session, int slot, in SessionSlot lastWrite, long logIndex, MvccWriteTransaction transaction)
     {
-        long before = session.Bytes;
-        bool hasRoom = session.AnswerBytes - session[slot].AnswerBytes + last.AnswerBytes <= AnswerBytesMax;
-        if (session.Set(slot, hasRoom ? last : last.WithoutAnswer(), entry))
+        long bytesBefore = session.Bytes;
+        bool hasRoom = session.ResponseBytes - session[slot].ResponseBytes + lastWrite.ResponseBytes <= ResponseBytesMax;
+        if (session.Set(slot, hasRoom ? lastWrite : lastWrite.WithoutResponse(), logIndex))
             _changed.Add(session);
-        _bytes += session.Bytes - before;
+        _bytes += session.Bytes - bytesBefore;
         // A single session never exceeds the limit, so the current one is not evicted.
         while (_bytes > BytesMax)
-            ForgetOldest(transaction);
+            EvictOldest(transaction);
     }
 
     /// <summary>Drops the kept responses that contain keys or values. A retry then learns only whether its write changed a key.</summary>
@@ -82,28 +82,28 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     {
         foreach (Session session in _sessions.Values.OrderBy(static session => session.Id))
         {
-            long before = session.Bytes;
+            long bytesBefore = session.Bytes;
             if (session.DropPairs())
                 _changed.Add(session);
-            _bytes += session.Bytes - before;
+            _bytes += session.Bytes - bytesBefore;
         }
     }
 
     /// <summary>Writes the sessions that the batch has changed to the store.</summary>
-    public void Store(MvccWriteTransaction transaction)
+    public void Save(MvccWriteTransaction transaction)
     {
         foreach (Session session in _changed)
-            session.Store(transaction, _writer);
+            session.Save(transaction, _writer);
         _changed.Clear();
     }
 
-    private void ForgetOldest(MvccWriteTransaction transaction)
+    private void EvictOldest(MvccWriteTransaction transaction)
     {
         Session session = _sessions.Values.MinBy(session => session.LastUsed)!;
         _sessions.Remove(session.Id);
         _bytes -= session.Bytes;
         _changed.Remove(session);
-        for (int group = 0; group < session.Groups; group++)
+        for (int group = 0; group < session.GroupCount; group++)
             transaction.DeleteBlob(BlobNames.Session(session.Id, group));
     }
 }

@@ -16,15 +16,15 @@ internal static class BackupLoader
     /// <see cref="StoreStatus.Applied"/> on success. Otherwise nothing was changed: <see cref="StoreStatus.RecordChanged"/> means that the piece is
     /// out of sequence, and <see cref="StoreStatus.Malformed"/> that it is invalid.
     /// </returns>
-    public static StoreStatus Take(MvccWriteTransaction batch, StoredLeases leases, LoadCommand load, long index)
+    public static StoreStatus Apply(MvccWriteTransaction batch, StoredLeases leases, LoadCommand load, long index)
     {
-        LoadProgress before = LoadProgress.Decode(batch.GetBlob(BlobNames.Load.Span)) ?? new LoadProgress { Source = load.Source };
-        if (before.Offset != load.Offset || before.Revision != batch.Revision || !before.Source.Span.SequenceEqual(load.Source.Span))
+        LoadProgress progress = LoadProgress.Decode(batch.GetBlob(BlobNames.Load.Span)) ?? new LoadProgress { Source = load.Source };
+        if (progress.Offset != load.Offset || progress.Revision != batch.Revision || !progress.Source.Span.SequenceEqual(load.Source.Span))
             return StoreStatus.RecordChanged;
         List<BackupEntry> entries = [];
-        if (Read(before, load.Piece, entries) is not { } after)
+        if (ParsePiece(progress, load.Piece, entries) is not { } newProgress)
             return StoreStatus.Malformed;
-        batch.PutBlob(BlobNames.Load.Span, after.Encode().Span);
+        batch.PutBlob(BlobNames.Load.Span, newProgress.Encode().Span);
         foreach (BackupEntry entry in entries)
         {
             if (entry.Kind == BackupEntryKind.Version)
@@ -34,12 +34,12 @@ internal static class BackupLoader
             else if (entry.Kind == BackupEntryKind.Record)
                 batch.PutBlob(BlobNames.Record(entry.Key.Span), StoredRecords.Write(entry.Value.Span, RecordVersion));
             else if (entry.Kind == BackupEntryKind.End)
-                End(batch, entry.Revision);
+                FinishLoad(batch, entry.Revision);
         }
         return StoreStatus.Applied;
     }
 
-    private static void End(MvccWriteTransaction batch, long revision)
+    private static void FinishLoad(MvccWriteTransaction batch, long revision)
     {
         batch.SkipRevisions(revision - batch.Revision);
         batch.Compact(revision);
@@ -47,13 +47,13 @@ internal static class BackupLoader
     }
 
     // Validates the whole piece before any of it is applied. Returns null if the store would reject a part of it.
-    private static LoadProgress? Read(LoadProgress before, ReadOnlyMemory<byte> piece, List<BackupEntry> entries)
+    private static LoadProgress? ParsePiece(LoadProgress progress, ReadOnlyMemory<byte> piece, List<BackupEntry> entries)
     {
-        ReadOnlyMemory<byte> rest = before.Rest.IsEmpty ? piece : (byte[])[.. before.Rest.Span, .. piece.Span];
-        (long Revision, int Order) next = (before.Revision, before.NextOrder);
+        ReadOnlyMemory<byte> rest = progress.PartialEntry.IsEmpty ? piece : (byte[])[.. progress.PartialEntry.Span, .. piece.Span];
+        (long Revision, int Order) next = (progress.Revision, progress.NextOrder);
         try
         {
-            while (BackupEntry.TryTake(ref rest, out BackupEntry entry))
+            while (BackupEntry.TryRead(ref rest, out BackupEntry entry))
             {
                 entries.Add(entry);
                 if (entry.Kind == BackupEntryKind.End && (entry.Revision <= next.Revision || !rest.IsEmpty))
@@ -71,7 +71,7 @@ internal static class BackupLoader
         }
         return new LoadProgress
         {
-            Source = before.Source, Offset = before.Offset + piece.Length, Revision = next.Revision, NextOrder = next.Order, Rest = rest,
+            Source = progress.Source, Offset = progress.Offset + piece.Length, Revision = next.Revision, NextOrder = next.Order, PartialEntry = rest,
         };
     }
 }

@@ -32,10 +32,10 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> Clock { get; } = new byte[] { ClockKind };
 
     /// <summary>The name of a lease: its ID, big-endian.</summary>
-    public static byte[] Lease(long id) => Numbered(LeaseKind, id);
+    public static byte[] Lease(long id) => NameWithNumber(LeaseKind, id);
 
     /// <summary>Parses the ID from the name of a lease.</summary>
-    public static long LeaseOf(ReadOnlySpan<byte> name) => BinaryPrimitives.ReadInt64BigEndian(name[1..]);
+    public static long ParseLeaseId(ReadOnlySpan<byte> name) => BinaryPrimitives.ReadInt64BigEndian(name[1..]);
 
     /// <summary>The name of the next slot's number in the ring of ended leases. It is also a prefix of <see cref="EndedLeaseSlots"/>.</summary>
     public static ReadOnlyMemory<byte> NextEndedLease { get; } = new byte[] { EndedLeaseKind };
@@ -44,7 +44,7 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> EndedLeaseSlots { get; } = new byte[] { EndedLeaseKind, 0 };
 
     /// <summary>The name of a slot in the ring of ended leases: its number, big-endian.</summary>
-    public static byte[] EndedLease(long slot) => Numbered(EndedLeaseKind, slot);
+    public static byte[] EndedLease(long slot) => NameWithNumber(EndedLeaseKind, slot);
 
     /// <summary>The name prefix of all parts of sessions.</summary>
     public static ReadOnlyMemory<byte> Sessions { get; } = new byte[] { SessionKind };
@@ -53,29 +53,29 @@ internal static class BlobNames
     public static byte[] Session(long id, int part)
     {
         byte[] name = new byte[13];
-        Numbered(SessionKind, id).CopyTo(name, 0);
+        NameWithNumber(SessionKind, id).CopyTo(name, 0);
         BinaryPrimitives.WriteInt32BigEndian(name.AsSpan(9), part);
         return name;
     }
 
     /// <summary>Parses the name of a part of a session.</summary>
-    public static (long Id, int Part) SessionOf(ReadOnlySpan<byte> name) =>
+    public static (long Id, int Part) ParseSession(ReadOnlySpan<byte> name) =>
         (BinaryPrimitives.ReadInt64BigEndian(name[1..]), BinaryPrimitives.ReadInt32BigEndian(name[9..]));
 
     /// <summary>The name of a record's blob.</summary>
     public static byte[] Record(ReadOnlySpan<byte> name) => [RecordKind, .. name];
 
     /// <summary>Extracts a record's name from the name of its blob.</summary>
-    public static ReadOnlySpan<byte> RecordOf(ReadOnlySpan<byte> name) => name[1..];
+    public static ReadOnlySpan<byte> ParseRecordName(ReadOnlySpan<byte> name) => name[1..];
 
     /// <summary>The name prefix of all alarms.</summary>
     public static ReadOnlyMemory<byte> Alarms { get; } = new byte[] { AlarmKind };
 
     /// <summary>The name of an alarm: its kind, and the big-endian ID of the member that it was raised for.</summary>
-    public static byte[] Alarm(byte kind, long member) => [AlarmKind, .. Numbered(kind, member)];
+    public static byte[] Alarm(byte kind, long member) => [AlarmKind, .. NameWithNumber(kind, member)];
 
     /// <summary>Parses the name of an alarm.</summary>
-    public static (byte Kind, long Member) AlarmOf(ReadOnlySpan<byte> name) => (name[1], BinaryPrimitives.ReadInt64BigEndian(name[2..]));
+    public static (byte Kind, long Member) ParseAlarm(ReadOnlySpan<byte> name) => (name[1], BinaryPrimitives.ReadInt64BigEndian(name[2..]));
 
     /// <summary>The name of the <see cref="LoadProgress"/> of a restore.</summary>
     public static ReadOnlyMemory<byte> Load { get; } = new byte[] { LoadKind };
@@ -84,9 +84,9 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> Erasure { get; } = new byte[] { ErasureKind };
 
     /// <summary>The name of a member's <see cref="ErasureReport"/>: its ID, big-endian.</summary>
-    public static byte[] ErasureOf(long member) => Numbered(ErasureKind, member);
+    public static byte[] MemberErasure(long member) => NameWithNumber(ErasureKind, member);
 
-    private static byte[] Numbered(byte kind, long number)
+    private static byte[] NameWithNumber(byte kind, long number)
     {
         byte[] name = new byte[9];
         name[0] = kind;

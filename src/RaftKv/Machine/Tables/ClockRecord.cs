@@ -19,7 +19,7 @@ internal sealed record ClockRecord(long Index, ClockReading Reading)
             new ClockRecord(0, new ClockReading(Decode(blob).Reading.Time, [])).Write(batch);
     }
 
-    public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.Clock.Span, WireWriter.Write(writer =>
+    public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.Clock.Span, FieldWriter.Write(writer =>
     {
         writer.Varint(Index);
         Reading.Write(writer);
@@ -29,7 +29,7 @@ internal sealed record ClockRecord(long Index, ClockReading Reading)
     {
         if (blob is null)
             return None;
-        WireReader reader = new(blob);
+        FieldReader reader = new(blob);
         ClockRecord record = new(reader.Varint(long.MaxValue), ClockReading.Read(ref reader));
         Invariant.Check(reader.Complete);
         return record;

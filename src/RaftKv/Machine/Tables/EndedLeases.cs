@@ -19,9 +19,9 @@ internal static class EndedLeases
     {
         if (batch.GetBlob(BackupBlob) is null)
             return;
-        long slot = batch.GetBlob(BlobNames.NextEndedLease.Span) is { } next ? new WireReader(next).Varint(CountMax) : 0;
-        batch.PutBlob(BlobNames.NextEndedLease.Span, WireWriter.Write(writer => writer.Varint((slot + 1) % CountMax)).Span);
-        batch.PutBlob(BlobNames.EndedLease(slot), WireWriter.Write(writer =>
+        long slot = batch.GetBlob(BlobNames.NextEndedLease.Span) is { } next ? new FieldReader(next).Varint(CountMax) : 0;
+        batch.PutBlob(BlobNames.NextEndedLease.Span, FieldWriter.Write(writer => writer.Varint((slot + 1) % CountMax)).Span);
+        batch.PutBlob(BlobNames.EndedLease(slot), FieldWriter.Write(writer =>
         {
             writer.Fixed(id);
             writer.Varint(timeToLive);
@@ -31,7 +31,7 @@ internal static class EndedLeases
 
     public static (long Id, long TimeToLive, long Index) Decode(ReadOnlyMemory<byte> blob)
     {
-        WireReader reader = new(blob);
+        FieldReader reader = new(blob);
         (long, long, long) lease = (reader.Fixed(), reader.Varint(long.MaxValue), reader.Varint(long.MaxValue));
         Invariant.Check(reader.Complete);
         return lease;

@@ -5,23 +5,23 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>The replicated state of the last erasure.</summary>
-/// <param name="Requested">The revision of the last <see cref="ErasureStep.Request"/>.</param>
+/// <param name="RequestedRevision">The revision of the last <see cref="ErasureStep.Request"/>.</param>
 /// <param name="Revision">Every member erases what was deleted or overwritten before this revision. 0 if there was no erasure.</param>
 /// <param name="Objects">The replicated objects that kept old commands, one name per line.</param>
-internal sealed record ErasureRecord(long Requested, long Revision, string Objects)
+internal sealed record ErasureRecord(long RequestedRevision, long Revision, string Objects)
 {
     public static ErasureRecord None { get; } = new(0, 0, "");
 
     /// <summary>The revision of a request that has not become an erasure yet, or 0.</summary>
-    public long Pending => Requested > Revision ? Requested : 0;
+    public long PendingRevision => RequestedRevision > Revision ? RequestedRevision : 0;
 
     public static ErasureRecord Read(MvccReadTransaction view) => Decode(view.GetBlob(BlobNames.Erasure.Span));
 
     public static ErasureRecord Read(MvccWriteTransaction batch) => Decode(batch.GetBlob(BlobNames.Erasure.Span));
 
-    public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.Erasure.Span, WireWriter.Write(writer =>
+    public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.Erasure.Span, FieldWriter.Write(writer =>
     {
-        writer.Varint(Requested);
+        writer.Varint(RequestedRevision);
         writer.Varint(Revision);
         writer.Bytes(Encoding.UTF8.GetBytes(Objects));
     }).Span);
@@ -30,7 +30,7 @@ internal sealed record ErasureRecord(long Requested, long Revision, string Objec
     {
         if (blob is null)
             return None;
-        WireReader reader = new(blob);
+        FieldReader reader = new(blob);
         ErasureRecord record = new(reader.Varint(long.MaxValue), reader.Varint(long.MaxValue), Encoding.UTF8.GetString(reader.Bytes().Span));
         Invariant.Check(reader.Complete);
         return record;

@@ -5,7 +5,7 @@ namespace RaftKv.Machine;
 
 /// <summary>The stored state of a lease. Times are in milliseconds.</summary>
 /// <param name="TimeToLive">How long the lease lasts without a renewal.</param>
-/// <param name="Grant">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
+/// <param name="GrantIndex">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
 /// <param name="Remaining">
 /// The time that a new leader gives a lease without a deadline. It is the full time to live if the leader renews the lease without log entries,
 /// because a renewal may just have happened.
@@ -13,9 +13,9 @@ namespace RaftKv.Machine;
 /// <param name="Deadline">
 /// From format 6 on: a time on the cluster's clock that no acknowledged renewal exceeds. Null if the lease is renewed without log entries.
 /// </param>
-internal readonly record struct LeaseRecord(long TimeToLive, long Grant, long Remaining, long? Deadline = null)
+internal readonly record struct LeaseRecord(long TimeToLive, long GrantIndex, long Remaining, long? Deadline = null)
 {
-    private const int PageLeases = 4096;
+    private const int LeasesPerPage = 4096;
 
     /// <summary>The remaining time at a time on the cluster's clock. It is negative for an overdue lease.</summary>
     public long RemainingAt(long clock) => Deadline is { } deadline ? Math.Min(TimeToLive, deadline - clock) : Remaining;
@@ -23,10 +23,10 @@ internal readonly record struct LeaseRecord(long TimeToLive, long Grant, long Re
     public ReadOnlyMemory<byte> Encode()
     {
         LeaseRecord record = this;
-        return WireWriter.Write(writer =>
+        return FieldWriter.Write(writer =>
         {
             writer.Varint(record.TimeToLive);
-            writer.Varint(record.Grant);
+            writer.Varint(record.GrantIndex);
             writer.Varint(record.Remaining);
             if (record.Deadline is { } deadline)
                 writer.Varint(deadline);
@@ -40,10 +40,10 @@ internal readonly record struct LeaseRecord(long TimeToLive, long Grant, long Re
         ReadOnlyMemory<byte> after = default;
         while (true)
         {
-            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(BlobNames.Leases.Span, after.Span, PageLeases);
+            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(BlobNames.Leases.Span, after.Span, LeasesPerPage);
             foreach (NamedBlob blob in page)
-                leases.Add(new LeaseChange(BlobNames.LeaseOf(blob.Name.Span), LeaseRecord.Decode(blob.Value)));
-            if (page.Count < PageLeases)
+                leases.Add(new LeaseChange(BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value)));
+            if (page.Count < LeasesPerPage)
                 return leases;
             after = page[^1].Name;
         }
@@ -51,7 +51,7 @@ internal readonly record struct LeaseRecord(long TimeToLive, long Grant, long Re
 
     public static LeaseRecord Decode(ReadOnlyMemory<byte> bytes)
     {
-        WireReader reader = new(bytes);
+        FieldReader reader = new(bytes);
         LeaseRecord record = new(reader.Varint(long.MaxValue), reader.Varint(long.MaxValue), reader.Varint(long.MaxValue));
         if (reader.Remaining > 0)
             record = record with { Deadline = reader.Varint(long.MaxValue) };

@@ -18,29 +18,29 @@ internal sealed class LoadProgress
     public int NextOrder { get; init; } = int.MaxValue;
 
     /// <summary>The beginning of an entry whose end is in the next piece.</summary>
-    public ReadOnlyMemory<byte> Rest { get; init; }
+    public ReadOnlyMemory<byte> PartialEntry { get; init; }
 
     public static LoadProgress? Decode(byte[]? blob)
     {
         if (blob is null)
             return null;
-        WireReader reader = new(blob);
+        FieldReader reader = new(blob);
         return new LoadProgress
         {
             Source = reader.Bytes(),
             Offset = reader.Varint(long.MaxValue),
             Revision = reader.Varint(long.MaxValue),
             NextOrder = (int)reader.Varint(int.MaxValue),
-            Rest = reader.Bytes(),
+            PartialEntry = reader.Bytes(),
         };
     }
 
-    public ReadOnlyMemory<byte> Encode() => WireWriter.Write(writer =>
+    public ReadOnlyMemory<byte> Encode() => FieldWriter.Write(writer =>
     {
         writer.Bytes(Source.Span);
         writer.Varint(Offset);
         writer.Varint(Revision);
         writer.Varint(NextOrder);
-        writer.Bytes(Rest.Span);
+        writer.Bytes(PartialEntry.Span);
     });
 }

@@ -14,7 +14,8 @@ internal sealed class StoredAlarms(MvccWriteTransaction transaction, IReadOnlyLi
     public IReadOnlyList<StoreAlarm> Current { get; private set; } = current;
 
     /// <summary>Returns the kind of the alarm that rejects a command, or null if there is none.</summary>
-    public static AlarmKind? Rejecting(StoreCommand command, IReadOnlyList<StoreAlarm> alarms) => alarms.Count == 0 || !command.TakesRoom ? null
+    public static AlarmKind? FindBlockingAlarm(StoreCommand command, IReadOnlyList<StoreAlarm> alarms) => alarms.Count == 0 || !command.GrowsStore
+        ? null
         : command.Reserve == ReserveUse.None ? alarms[0].Kind
         : alarms.FirstOrDefault(static alarm => alarm.Kind != AlarmKind.NoSpace)?.Kind;
 
@@ -34,15 +35,15 @@ internal sealed class StoredAlarms(MvccWriteTransaction transaction, IReadOnlyLi
     {
         StoreAlarm alarm = change.Alarm;
         byte[] name = BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value);
-        if (change.IsOver)
+        if (change.Clears)
             transaction.DeleteBlob(name);
         else if (transaction.GetBlob(name) is null)
             transaction.PutBlob(name, Write(alarm));
-        LookAgain();
+        Reload();
     }
 
     /// <summary>Reloads the alarms after their blobs may have changed.</summary>
-    public void LookAgain() => Current = ReadAll(transaction);
+    public void Reload() => Current = ReadAll(transaction);
 
     /// <summary>The alarms, including the batch's changes.</summary>
     public static List<StoreAlarm> ReadAll(MvccWriteTransaction batch) =>
@@ -53,7 +54,7 @@ internal sealed class StoredAlarms(MvccWriteTransaction transaction, IReadOnlyLi
 
     private static StoreAlarm Read(NamedBlob blob)
     {
-        (byte kind, long member) = BlobNames.AlarmOf(blob.Name.Span);
+        (byte kind, long member) = BlobNames.ParseAlarm(blob.Name.Span);
         return new StoreAlarm { Kind = (AlarmKind)kind, Member = new NodeId(member), EndsByItself = blob.Value.Span[0] == 1 };
     }
 }

@@ -19,7 +19,7 @@ internal sealed class TableJournal(string ignoredRecord)
     private long _bytes;
 
     // Every change after this log entry is known, up to the command that is running.
-    private long _since;
+    private long _completeAfterIndex;
     private long _index;
 
     /// <summary>
@@ -33,12 +33,12 @@ internal sealed class TableJournal(string ignoredRecord)
             if (_store != store)
             {
                 _changes.Clear();
-                (_store, _bytes, _since, _index) = (store, 0, applied, applied);
+                (_store, _bytes, _completeAfterIndex, _index) = (store, 0, applied, applied);
             }
             else if (_index > applied)
             {
-                _changes = new(_changes.Where(noted => noted.Index <= applied));
-                (_bytes, _index) = (_changes.Sum(static noted => BytesOf(noted.Change)), applied);
+                _changes = new(_changes.Where(entry => entry.Index <= applied));
+                (_bytes, _index) = (_changes.Sum(static entry => BytesOf(entry.Change)), applied);
             }
         }
     }
@@ -46,13 +46,13 @@ internal sealed class TableJournal(string ignoredRecord)
     public void BeginCommand(long index) => _index = index;
 
     /// <summary>Called for a command whose changes are not recorded. The journal is then complete only after that command.</summary>
-    public void Forget()
+    public void MarkGap()
     {
         lock (_lock)
-            _since = _index;
+            _completeAfterIndex = _index;
     }
 
-    public void NoteRecords(IReadOnlyList<RecordChange> changes, long revision)
+    public void AddRecordChanges(IReadOnlyList<RecordChange> changes, long revision)
     {
         foreach (RecordChange change in changes.Where(change => change.Name != ignoredRecord))
         {
@@ -63,7 +63,7 @@ internal sealed class TableJournal(string ignoredRecord)
         }
     }
 
-    public void NoteLease(in LeaseChange change, long revision) =>
+    public void AddLeaseChange(in LeaseChange change, long revision) =>
         Add(new TableChange(change.Record is null ? TableChangeKind.LeaseEnded : TableChangeKind.LeaseGranted, revision)
         {
             Lease = change.Id, TimeToLive = change.Record?.TimeToLive ?? 0,
@@ -73,7 +73,7 @@ internal sealed class TableJournal(string ignoredRecord)
     /// Records a put of an empty value. Keys under <c>raftkv/</c> are skipped: a restore handles them itself, and replicated objects write an empty
     /// value with every command.
     /// </summary>
-    public void NotePut(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
+    public void AddPut(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
     {
         if (value.IsEmpty && !key.StartsWith("raftkv/"u8))
             Add(new TableChange(TableChangeKind.EmptyPut, revision) { Name = key.ToArray() });
@@ -84,9 +84,9 @@ internal sealed class TableJournal(string ignoredRecord)
     {
         lock (_lock)
         {
-            return _store != store || _since > afterIndex
+            return _store != store || _completeAfterIndex > afterIndex
                 ? null
-                : [.. _changes.Where(noted => noted.Index > afterIndex && noted.Change.Revision < beforeRevision).Select(noted => noted.Change)];
+                : [.. _changes.Where(entry => entry.Index > afterIndex && entry.Change.Revision < beforeRevision).Select(entry => entry.Change)];
         }
     }
 
@@ -100,7 +100,7 @@ internal sealed class TableJournal(string ignoredRecord)
             for (_bytes += BytesOf(change); _bytes > BytesMax;)
             {
                 (long index, TableChange oldest) = _changes.Dequeue();
-                (_since, _bytes) = (Math.Max(_since, index), _bytes - BytesOf(oldest));
+                (_completeAfterIndex, _bytes) = (Math.Max(_completeAfterIndex, index), _bytes - BytesOf(oldest));
             }
         }
     }

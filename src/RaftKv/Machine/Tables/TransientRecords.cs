@@ -13,12 +13,12 @@ internal static class TransientRecords
 {
     private const string Folder = "raftkv/transient/";
 
-    private static readonly byte[] Blobs = BlobNames.Record(KeyRange.Bytes(Folder));
+    private static readonly byte[] BlobPrefix = BlobNames.Record(KeyRange.Bytes(Folder));
 
     /// <summary>The change that adds a rule.</summary>
     public static RecordChange Add(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix)
     {
-        ReadOnlyMemory<byte> rule = WireWriter.Write(writer =>
+        ReadOnlyMemory<byte> rule = FieldWriter.Write(writer =>
         {
             writer.Bytes(keyPrefix.Span);
             writer.Bytes(valuePrefix.Span);
@@ -26,21 +26,22 @@ internal static class TransientRecords
         return new RecordChange { Name = Folder + Convert.ToHexStringLower(SHA256.HashData(rule.Span)), Value = rule };
     }
 
-    public static TransientValues[] Read(MvccWriteTransaction batch) => Of(batch.ListBlobs(Blobs, default, int.MaxValue));
+    public static TransientValues[] Read(MvccWriteTransaction batch) => Decode(batch.ListBlobs(BlobPrefix, default, int.MaxValue));
 
-    public static TransientValues[] Read(MvccReadTransaction view) => Of(view.ListBlobs(Blobs, default, int.MaxValue));
+    public static TransientValues[] Read(MvccReadTransaction view) => Decode(view.ListBlobs(BlobPrefix, default, int.MaxValue));
 
     /// <summary>The rule in a record, copied; null for any other record.</summary>
     public static TransientValues? Parse(ReadOnlySpan<byte> name, ReadOnlyMemory<byte> value) =>
-        name.StartsWith(BlobNames.RecordOf(Blobs)) ? Of(value.ToArray()) : null;
+        name.StartsWith(BlobNames.ParseRecordName(BlobPrefix)) ? Decode(value.ToArray()) : null;
 
-    private static TransientValues[] Of(IReadOnlyList<NamedBlob> blobs) => blobs.Count == 0 ? [] : [.. blobs.Select(Of).OfType<TransientValues>()];
+    private static TransientValues[] Decode(IReadOnlyList<NamedBlob> blobs) =>
+        blobs.Count == 0 ? [] : [.. blobs.Select(Decode).OfType<TransientValues>()];
 
-    private static TransientValues? Of(NamedBlob blob) => Of(StoredRecords.Read("", blob.Value).Value);
+    private static TransientValues? Decode(NamedBlob blob) => Decode(StoredRecords.Read("", blob.Value).Value);
 
-    private static TransientValues? Of(ReadOnlyMemory<byte> value)
+    private static TransientValues? Decode(ReadOnlyMemory<byte> value)
     {
-        WireReader reader = new(value);
+        FieldReader reader = new(value);
         TransientValues rule = new() { KeyPrefix = reader.Bytes(), ValuePrefix = reader.Bytes() };
         return reader.Complete && !rule.KeyPrefix.IsEmpty ? rule : null;
     }

@@ -10,7 +10,7 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
 {
     private const byte Space = (byte)' ';
 
-    private readonly JsonDocumentOptions _reading = new() { MaxDepth = contract.State.Options.MaxDepth };
+    private readonly JsonDocumentOptions _documentOptions = new() { MaxDepth = contract.State.Options.MaxDepth };
     private volatile JsonAdapter _adapter = new(contract.Schema, null, contract.State.Options.PropertyNameCaseInsensitive);
 
     public override ObjectSchema Schema => contract.Schema;
@@ -19,46 +19,46 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
 
     public override string? Risks => contract.Risks;
 
-    public override void Use(ObjectSchema? stored)
+    public override void UseStoredSchema(ObjectSchema? stored)
     {
         if (stored is not null)
-            Schema.RequireSameNumbers(stored);
+            Schema.RequireSameEnumValues(stored);
         _adapter = new JsonAdapter(Schema, stored, contract.State.Options.PropertyNameCaseInsensitive);
     }
 
     public override byte[] WriteCommand(ICommand<TState> command)
     {
-        JsonCommand known = contract.CommandOfType.GetValueOrDefault(command.GetType())
-            ?? throw new NotSupportedException(contract.Missing(command.GetType()));
+        JsonCommand commandType = contract.CommandsByType.GetValueOrDefault(command.GetType())
+            ?? throw new NotSupportedException(contract.MissingTypeMessage(command.GetType()));
         try
         {
-            return [.. known.Utf8Name, Space, .. JsonSerializer.SerializeToUtf8Bytes(command, known.Info)];
+            return [.. commandType.Utf8Name, Space, .. JsonSerializer.SerializeToUtf8Bytes(command, commandType.Info)];
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            throw new InvalidDataException(JsonFailureLocator.Explain(command, known.Info, failure), failure);
+            throw new InvalidDataException(JsonFailureLocator.Explain(command, commandType.Info, failure), failure);
         }
     }
 
-    public override ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isOwn)
+    public override ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild)
     {
-        JsonCommand known = Find(bytes.Span);
-        ReadOnlyMemory<byte> json = bytes[known.Utf8Name.Length..];
+        JsonCommand commandType = Find(bytes.Span);
+        ReadOnlyMemory<byte> json = bytes[commandType.Utf8Name.Length..];
         JsonAdapter adapter = _adapter;
         try
         {
-            if (isOwn || !adapter.FillsCommand(known.Name))
-                return Read(json.Span, known);
+            if (isFromThisBuild || !adapter.FillsCommand(commandType.Name))
+                return Read(json.Span, commandType);
         }
-        catch (JsonException) when (!isOwn)
+        catch (JsonException) when (!isFromThisBuild)
         {
             // The command may have an unknown property that is safe to ignore. Retry through the adapter, which throws if it is not.
         }
         ArrayBufferWriter<byte> adapted = new();
-        using (JsonDocument document = JsonDocument.Parse(json, _reading))
+        using (JsonDocument document = JsonDocument.Parse(json, _documentOptions))
         using (Utf8JsonWriter output = new(adapted))
-            adapter.AdaptCommand(known.Name, document.RootElement, output);
-        return Read(adapted.WrittenSpan, known);
+            adapter.AdaptCommand(commandType.Name, document.RootElement, output);
+        return Read(adapted.WrittenSpan, commandType);
     }
 
     public override string NameOf(ReadOnlySpan<byte> command) => Encoding.UTF8.GetString(command[..Math.Max(0, command.IndexOf(Space))]);
@@ -89,13 +89,13 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
         }
         return Read(StateBytes.Write(adapted =>
         {
-            using JsonDocument document = JsonDocument.Parse(bytes.ToMemory(), _reading);
+            using JsonDocument document = JsonDocument.Parse(bytes.ToMemory(), _documentOptions);
             using Utf8JsonWriter output = new(adapted);
             adapter.AdaptState(document.RootElement, output, dropped!);
         }));
     }
 
-    public override Func<TState, StateDifference?> Remember(TState state, StateBytes bytes)
+    public override Func<TState, StateDifference?> CreateComparer(TState state, StateBytes bytes)
     {
         StateFingerprint original = contract.Fingerprint(state);
         return other => contract.Fingerprint(other) is var copy && original.FindLoss(copy) is { } loss
@@ -103,7 +103,7 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
             : null;
     }
 
-    public override void WriteJson(TState state, Stream destination) => JsonSerializer.Serialize(destination, state, contract.WholeState);
+    public override void WriteJson(TState state, Stream destination) => JsonSerializer.Serialize(destination, state, contract.FullState);
 
     private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommand command) =>
         (ICommand<TState>?)JsonSerializer.Deserialize(json, command.Info) ?? throw new JsonException("The command is null.");
@@ -117,10 +117,10 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
     private JsonCommand Find(ReadOnlySpan<byte> command)
     {
         ReadOnlySpan<byte> stored = command[..Math.Max(0, command.IndexOf(Space))];
-        foreach (JsonCommand known in contract.Commands)
+        foreach (JsonCommand commandType in contract.Commands)
         {
-            if (stored.SequenceEqual(known.Utf8Name))
-                return known;
+            if (stored.SequenceEqual(commandType.Utf8Name))
+                return commandType;
         }
         string name = NameOf(command);
         throw new NotSupportedException($"{contract.Context.Name} has no command '{name}'. If the command was renamed, set TypeInfoPropertyName = "

@@ -14,15 +14,15 @@ internal abstract class ObjectCodec<TState>(Type serializer)
 
     /// <summary>Sets the object's stored schema, which later reads use to adapt the data.</summary>
     /// <exception cref="InvalidDataException">This build would misread the stored data.</exception>
-    public virtual void Use(ObjectSchema? stored)
+    public virtual void UseStoredSchema(ObjectSchema? stored)
     {
     }
 
     public abstract byte[] WriteCommand(ICommand<TState> command);
 
     /// <param name="bytes">The serialized command.</param>
-    /// <param name="isOwn">Whether this build wrote the bytes.</param>
-    public abstract ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isOwn);
+    /// <param name="isFromThisBuild">Whether this build wrote the bytes.</param>
+    public abstract ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild);
 
     /// <summary>The name of a command for messages, without its data.</summary>
     public virtual string NameOf(ReadOnlySpan<byte> command) => "command";
@@ -35,7 +35,7 @@ internal abstract class ObjectCodec<TState>(Type serializer)
 
     /// <summary>Captures a state, so that it can still be compared after the state object is released.</summary>
     /// <returns>A function that describes how another state differs, or returns null if it does not.</returns>
-    public abstract Func<TState, StateDifference?> Remember(TState state, StateBytes bytes);
+    public abstract Func<TState, StateDifference?> CreateComparer(TState state, StateBytes bytes);
 
     /// <summary>Writes the state for operators.</summary>
     /// <exception cref="NotSupportedException">The state has no JSON form.</exception>

@@ -7,7 +7,7 @@ internal interface IObjectRunner
 {
     string Name { get; }
 
-    /// <inheritdoc cref="Declaration.Replica"/>
+    /// <inheritdoc cref="ReplicaDeclaration.Replica"/>
     long Id { get; }
 
     /// <summary>The latest state version that the replica supports. Null while it has a fault, so that it does not block a migration.</summary>

@@ -8,68 +8,69 @@ namespace RaftKv.Objects;
 
 /// <summary>Asks members, by datagrams, whether they run an object. Members of release 4ad1ca47 never respond.</summary>
 /// <param name="node">This member.</param>
-/// <param name="answer">Returns this member's response for an object name.</param>
-internal sealed class MemberProbe(IRaftNode node, Func<string, MemberProbe.Answer> answer)
+/// <param name="respond">Returns this member's response for an object name.</param>
+internal sealed class MemberProbe(IRaftNode node, Func<string, MemberProbe.Response> respond)
 {
     private const byte Marker = 3;
-    private const int Repeats = 4;
+    private const int AttemptsMax = 4;
 
-    private static readonly TimeSpan RepeatInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
 
-    private readonly ConcurrentDictionary<long, Round> _rounds = new();
+    private readonly ConcurrentDictionary<long, ProbeRound> _rounds = new();
 
-    public static bool Is(ReadOnlySpan<byte> datagram) => datagram is [Marker, ..];
+    public static bool HasMarker(ReadOnlySpan<byte> datagram) => datagram is [Marker, ..];
 
     /// <summary>Queries every member except witnesses, for up to a second.</summary>
     /// <returns>The response of each such member; null for one that did not respond.</returns>
-    public async Task<Dictionary<long, Answer?>> AskAsync(string name)
+    public async Task<Dictionary<long, Response?>> QueryAsync(string name)
     {
-        long[] members = [.. node.Members.List().Where(static one => one.Kind != MemberKind.Witness).Select(static one => one.NodeId.Value)];
-        long number = node.DrawNumber();
-        Round round = _rounds[number] = new Round(members);
-        ReadOnlyMemory<byte> question = Encode(number, isAnswer: false, writer => writer.Bytes(Encoding.UTF8.GetBytes(name)));
-        round.Take(node.Status.NodeId.Value, answer(name));
-        for (int i = 0; i < Repeats && !round.Complete.Task.IsCompleted && !node.Stopped.IsCompleted; i++)
+        long[] members =
+            [.. node.Members.List().Where(static member => member.Kind != MemberKind.Witness).Select(static member => member.NodeId.Value)];
+        long requestId = node.DrawNumber();
+        ProbeRound round = _rounds[requestId] = new ProbeRound(members);
+        ReadOnlyMemory<byte> request = Encode(requestId, isResponse: false, writer => writer.Bytes(Encoding.UTF8.GetBytes(name)));
+        round.Add(node.Status.NodeId.Value, respond(name));
+        for (int i = 0; i < AttemptsMax && !round.Completion.Task.IsCompleted && !node.Stopped.IsCompleted; i++)
         {
-            foreach (long member in members.Where(member => !round.Answers.ContainsKey(member)))
-                node.SendDatagram(new NodeId(member), question);
-            await Task.WhenAny(round.Complete.Task, Task.Delay(RepeatInterval, node.Time)).InPlace();
+            foreach (long member in members.Where(member => !round.Responses.ContainsKey(member)))
+                node.SendDatagram(new NodeId(member), request);
+            await Task.WhenAny(round.Completion.Task, Task.Delay(RetryInterval, node.Time)).InPlace();
         }
-        _rounds.TryRemove(number, out _);
-        return members.ToDictionary(static member => member, member => round.Answers.GetValueOrDefault(member));
+        _rounds.TryRemove(requestId, out _);
+        return members.ToDictionary(static member => member, member => round.Responses.GetValueOrDefault(member));
     }
 
-    public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
+    public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
     {
-        WireReader reader = new(datagram[1..]);
-        (long number, bool isAnswer) = (reader.Fixed(), reader.Flag());
-        if (isAnswer)
+        FieldReader reader = new(datagram[1..]);
+        (long requestId, bool isResponse) = (reader.Fixed(), reader.Flag());
+        if (isResponse)
         {
             _ = reader.Fixed();
-            Answer heard = new(reader.Flag() ? (int)reader.Varint(int.MaxValue) : null);
-            if (!reader.Failed && _rounds.TryGetValue(number, out Round? round))
-                round.Take(from.Value, heard);
+            Response response = new(reader.Flag() ? (int)reader.Varint(int.MaxValue) : null);
+            if (!reader.Failed && _rounds.TryGetValue(requestId, out ProbeRound? round))
+                round.Add(from.Value, response);
         }
         else if (Encoding.UTF8.GetString(reader.Bytes().Span) is var name && !reader.Failed)
         {
-            node.SendDatagram(from, Encode(number, isAnswer: true, answer(name).Write));
+            node.SendDatagram(from, Encode(requestId, isResponse: true, respond(name).Write));
         }
     }
 
-    private static ReadOnlyMemory<byte> Encode(long number, bool isAnswer, Action<WireWriter> body) => WireWriter.Write(writer =>
+    private static ReadOnlyMemory<byte> Encode(long requestId, bool isResponse, Action<FieldWriter> body) => FieldWriter.Write(writer =>
     {
         writer.Byte(Marker);
-        writer.Fixed(number);
-        writer.Flag(isAnswer);
+        writer.Fixed(requestId);
+        writer.Flag(isResponse);
         body(writer);
     });
 
     /// <param name="LatestVersion">
     /// The lowest <see cref="IObjectRunner.LatestVersion"/> among the member's replicas of the object, or null if it runs none.
     /// </param>
-    internal sealed record Answer(int? LatestVersion)
+    internal sealed record Response(int? LatestVersion)
     {
-        public void Write(WireWriter writer)
+        public void Write(FieldWriter writer)
         {
             writer.Fixed(0);
             writer.Flag(LatestVersion is not null);
@@ -78,17 +79,17 @@ internal sealed class MemberProbe(IRaftNode node, Func<string, MemberProbe.Answe
         }
     }
 
-    private sealed class Round(long[] members)
+    private sealed class ProbeRound(long[] members)
     {
-        public ConcurrentDictionary<long, Answer> Answers { get; } = new();
+        public ConcurrentDictionary<long, Response> Responses { get; } = new();
 
-        public TaskCompletionSource Complete { get; } = new();
+        public TaskCompletionSource Completion { get; } = new();
 
-        public void Take(long member, Answer answer)
+        public void Add(long member, Response response)
         {
-            Answers[member] = answer;
-            if (members.All(Answers.ContainsKey))
-                Complete.TrySetResult();
+            Responses[member] = response;
+            if (members.All(Responses.ContainsKey))
+                Completion.TrySetResult();
         }
     }
 }

@@ -17,28 +17,28 @@ internal sealed class ObjectHub
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, List<ParkedRunner>> _parked = [];
-    private readonly Dictionary<string, Func<CancellationToken, Task>> _disposed = [];
-    private volatile IObjectRunner[] _all = [];
+    private readonly Dictionary<string, Func<CancellationToken, Task>> _disposedObjects = [];
+    private volatile IObjectRunner[] _runners = [];
     private volatile IObjectRunner[] _active = [];
     private ITimer? _timer;
     private long _ticks;
 
     // Every parked replica has been woken for all its changes up to this revision.
-    private long _scanned;
+    private long _scannedRevision;
     private long _scannedRestarts;
     private bool _isScanning;
 
     public ObjectHub(ObjectHost host)
     {
         Host = host;
-        Probe = new MemberProbe(host.Node, Answer);
+        Probe = new MemberProbe(host.Node, RespondToProbe);
     }
 
     public ObjectHost Host { get; }
 
     public MemberProbe Probe { get; }
 
-    public IReadOnlyList<IObjectRunner> Runners => _all;
+    public IReadOnlyList<IObjectRunner> Runners => _runners;
 
     /// <summary>The number of replicas that are not parked.</summary>
     public int ActiveCount => _active.Length;
@@ -47,12 +47,12 @@ internal sealed class ObjectHub
     {
         lock (_lock)
         {
-            (_all, _active) = ([.. _all, runner], [.. _active, runner]);
-            _disposed.Remove(runner.Name);
+            (_runners, _active) = ([.. _runners, runner], [.. _active, runner]);
+            _disposedObjects.Remove(runner.Name);
             if (_timer is not null)
                 return;
             _timer = Host.Node.Time.CreateTimer(static self => ((ObjectHub)self!).Tick(), this, TickInterval, TickInterval);
-            Host.Signal.Moved += Move;
+            Host.Signal.Changed += OnStoreChanged;
         }
     }
 
@@ -61,10 +61,10 @@ internal sealed class ObjectHub
         lock (_lock)
         {
             Unpark(runner);
-            (_all, _active) = (Array.FindAll(_all, other => other != runner), Array.FindAll(_active, other => other != runner));
-            if (_all.Length > 0)
+            (_runners, _active) = (Array.FindAll(_runners, other => other != runner), Array.FindAll(_active, other => other != runner));
+            if (_runners.Length > 0)
                 return;
-            Host.Signal.Moved -= Move;
+            Host.Signal.Changed -= OnStoreChanged;
             _timer?.Dispose();
             _timer = null;
         }
@@ -73,12 +73,12 @@ internal sealed class ObjectHub
     /// <summary>Notes an object that was disposed with commands after its snapshot. Disposal is synchronous, so it cannot store one.</summary>
     /// <param name="name">The object's name.</param>
     /// <param name="snapshot">Opens the object again and stores a snapshot, if that is still needed when the store closes.</param>
-    public void NoteDisposed(string name, Func<CancellationToken, Task> snapshot)
+    public void OnDisposed(string name, Func<CancellationToken, Task> snapshot)
     {
         lock (_lock)
         {
-            if (_disposed.Count < DisposedMax && !_all.Any(runner => runner.Name == name))
-                _disposed[name] = snapshot;
+            if (_disposedObjects.Count < DisposedMax && !_runners.Any(runner => runner.Name == name))
+                _disposedObjects[name] = snapshot;
         }
     }
 
@@ -88,15 +88,15 @@ internal sealed class ObjectHub
         List<Func<CancellationToken, Task>> snapshots;
         lock (_lock)
         {
-            snapshots = [.. _disposed.Values];
-            _disposed.Clear();
-            foreach (IObjectRunner runner in _all)
+            snapshots = [.. _disposedObjects.Values];
+            _disposedObjects.Clear();
+            foreach (IObjectRunner runner in _runners)
                 snapshots.Add(runner.SnapshotBeforeStopAsync);
         }
         if (snapshots.Count == 0 || timeout <= TimeSpan.Zero || Host.Node.Status.StopReason is not null)
             return;
-        using CancellationTokenSource late = new(timeout, Host.Node.Time);
-        await Task.WhenAll(snapshots.Select(snapshot => snapshot(late.Token))).InPlace();
+        using CancellationTokenSource timeoutSource = new(timeout, Host.Node.Time);
+        await Task.WhenAll(snapshots.Select(snapshot => snapshot(timeoutSource.Token))).InPlace();
     }
 
     /// <summary>Parks a replica, so that it is woken only for changes to its own keys.</summary>
@@ -109,7 +109,7 @@ internal sealed class ObjectHub
         {
             if (!_active.Contains(runner))
                 return;
-            _scanned = _parked.Count == 0 ? applied : Math.Min(_scanned, applied);
+            _scannedRevision = _parked.Count == 0 ? applied : Math.Min(_scannedRevision, applied);
             _scannedRestarts = _parked.Count == 0 ? restarts : Math.Min(_scannedRestarts, restarts);
             _active = Array.FindAll(_active, other => other != runner);
             (_parked.GetValueOrDefault(runner.Name) ?? (_parked[runner.Name] = [])).Add(new ParkedRunner(runner, applied));
@@ -123,36 +123,37 @@ internal sealed class ObjectHub
     {
         lock (_lock)
         {
-            if (_parked.GetValueOrDefault(runner.Name) is not { } same || same.Find(one => one.Runner == runner) is not { } parking)
+            if (_parked.GetValueOrDefault(runner.Name) is not { } sameName || sameName.Find(entry => entry.Runner == runner) is not { } parked)
                 return 0;
-            if (same.Remove(parking) && same.Count == 0)
+            if (sameName.Remove(parked) && sameName.Count == 0)
                 _parked.Remove(runner.Name);
             _active = [.. _active, runner];
-            return parking.QuietUntil ?? _scanned;
+            return parked.UnchangedUntil ?? _scannedRevision;
         }
     }
 
     /// <summary>Wakes every replica, including the parked ones.</summary>
     public void WakeAll()
     {
-        foreach (IObjectRunner runner in _all)
+        foreach (IObjectRunner runner in _runners)
             runner.Wake();
     }
 
-    private MemberProbe.Answer Answer(string name) => new(_all.Where(one => one.Name == name).Min(static one => one.LatestVersion));
+    private MemberProbe.Response RespondToProbe(string name) =>
+        new(_runners.Where(entry => entry.Name == name).Min(static entry => entry.LatestVersion));
 
     private void Tick()
     {
         long tick = Interlocked.Increment(ref _ticks);
-        foreach (IObjectRunner runner in _all)
+        foreach (IObjectRunner runner in _runners)
             runner.Tick(tick);
     }
 
-    private void Move()
+    private void OnStoreChanged()
     {
-        foreach (IObjectRunner runner in Host.Signal.ClosedBy is null ? _active : _all)
+        foreach (IObjectRunner runner in Host.Signal.CloseReason is null ? _active : _runners)
             runner.Wake();
-        if (_active.Length < _all.Length)
+        if (_active.Length < _runners.Length)
             BeginScan();
     }
 
@@ -160,8 +161,8 @@ internal sealed class ObjectHub
     {
         lock (_lock)
         {
-            bool isBehind = _scanned < Host.Signal.Revision || _scannedRestarts != Host.Signal.Restarts;
-            if (_isScanning || !isBehind || _parked.Count == 0 || Host.Signal.ClosedBy is not null)
+            bool isBehind = _scannedRevision < Host.Signal.Revision || _scannedRestarts != Host.Signal.Restarts;
+            if (_isScanning || !isBehind || _parked.Count == 0 || Host.Signal.CloseReason is not null)
                 return;
             _isScanning = true;
         }
@@ -172,40 +173,40 @@ internal sealed class ObjectHub
     {
         long from;
         lock (_lock)
-            from = _scanned;
+            from = _scannedRevision;
         (long restarts, long revision) = (Host.Signal.Restarts, Host.Signal.Revision);
-        ChangeBatch? read = TryRead(from);
+        ChangeBatch? changes = TryRead(from);
         List<ParkedRunner> woken = [];
         lock (_lock)
         {
             _isScanning = false;
-            if (read is null || _scannedRestarts != restarts)
+            if (changes is null || _scannedRestarts != restarts)
             {
                 // The changes are unknown, so wake all parked replicas and let each catch up on its own.
-                woken.AddRange(_parked.Values.SelectMany(static same => same).Where(static one => one.QuietUntil is null));
-                woken.ForEach(static one => one.QuietUntil = 0);
-                (_scanned, _scannedRestarts) = (revision, restarts);
+                woken.AddRange(_parked.Values.SelectMany(static sameName => sameName).Where(static entry => entry.UnchangedUntil is null));
+                woken.ForEach(static entry => entry.UnchangedUntil = 0);
+                (_scannedRevision, _scannedRestarts) = (revision, restarts);
             }
-            else if (_scanned == from)
+            else if (_scannedRevision == from)
             {
-                foreach (StoreChange change in read.Changes)
-                    woken.AddRange(Affected(change));
-                _scanned = read.NextRevision - 1;
+                foreach (StoreChange change in changes.Changes)
+                    woken.AddRange(MarkAffected(change));
+                _scannedRevision = changes.NextRevision - 1;
             }
         }
-        woken.ForEach(static one => one.Runner.Wake());
+        woken.ForEach(static entry => entry.Runner.Wake());
         BeginScan();
     }
 
-    private IEnumerable<ParkedRunner> Affected(StoreChange change)
+    private IEnumerable<ParkedRunner> MarkAffected(StoreChange change)
     {
         string name = Encoding.UTF8.GetString(change.Current.Key.Span[ObjectKeys.Root.Length..]).Split('/')[0];
-        foreach (ParkedRunner parking in _parked.GetValueOrDefault(name) ?? [])
+        foreach (ParkedRunner parked in _parked.GetValueOrDefault(name) ?? [])
         {
-            if (parking.QuietUntil is not null || change.Revision <= parking.Applied)
+            if (parked.UnchangedUntil is not null || change.Revision <= parked.Applied)
                 continue;
-            parking.QuietUntil = change.Revision - 1;
-            yield return parking;
+            parked.UnchangedUntil = change.Revision - 1;
+            yield return parked;
         }
     }
 
@@ -217,7 +218,7 @@ internal sealed class ObjectHub
             return Host.Reader.Read(view => view.Revision <= after || after + 1 < view.CompactedRevision
                 ? null
                 : view.ReadChanges(new ChangeQuery { FromRevision = after + 1, Key = AllObjects.Start, RangeEnd = AllObjects.End!.Value }))
-                is { Status: RevisionStatus.Ok } read ? read : null;
+                is { Status: RevisionStatus.Ok } changes ? changes : null;
         }
         catch (RaftKvException)
         {
@@ -233,6 +234,6 @@ internal sealed class ObjectHub
         public long Applied => applied;
 
         /// <summary>The last revision without a change for this replica. Null until the replica must be woken.</summary>
-        public long? QuietUntil { get; set; }
+        public long? UnchangedUntil { get; set; }
     }
 }

@@ -15,7 +15,7 @@ namespace RaftKv.Objects;
 internal sealed class JsonContract<TState>
     where TState : class, new()
 {
-    private static readonly ConditionalWeakTable<Type, JsonContract<TState>> Known = [];
+    private static readonly ConditionalWeakTable<Type, JsonContract<TState>> Cache = [];
 
     private readonly ConcurrentDictionary<Type, TypeLayout> _layouts = new();
 
@@ -25,17 +25,17 @@ internal sealed class JsonContract<TState>
         if (contextType.GetProperty("Default", BindingFlags.Public | BindingFlags.Static)?.GetValue(null) is not JsonSerializerContext context)
             throw new ArgumentException($"{Context.Name} is not a generated context. Make it partial, and add [JsonSerializable] for each type.");
         JsonDefaults defaults = new();
-        JsonSerializerOptions whole = new(context.Options)
+        JsonSerializerOptions full = new(context.Options)
         {
             UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
             TypeInfoResolver = context.WithAddedModifier(JsonCoverage.RefuseDerived),
         };
-        JsonSerializerOptions stored = new(whole) { TypeInfoResolver = whole.TypeInfoResolver.WithAddedModifier(defaults.Modify) };
-        whole.MakeReadOnly();
+        JsonSerializerOptions stored = new(full) { TypeInfoResolver = full.TypeInfoResolver.WithAddedModifier(defaults.Modify) };
+        full.MakeReadOnly();
         stored.MakeReadOnly();
-        WholeState = whole.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
+        FullState = full.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
             ? (JsonTypeInfo<TState>)state
-            : throw new ArgumentException(Missing(typeof(TState)));
+            : throw new ArgumentException(MissingTypeMessage(typeof(TState)));
         State = (JsonTypeInfo<TState>)stored.GetTypeInfo(typeof(TState));
         List<JsonCommand> commands = [];
         foreach (PropertyInfo property in contextType.GetProperties(BindingFlags.Public | BindingFlags.Instance))
@@ -48,18 +48,19 @@ internal sealed class JsonContract<TState>
             throw new ArgumentException(
                 $"{Context.Name} has no command for {typeof(TState).Name}: add [JsonSerializable] to the context for each command type.");
         }
-        (Commands, CommandOfType) = ([.. commands], commands.DistinctBy(static one => one.Info.Type).ToDictionary(static one => one.Info.Type));
+        (Commands, CommandsByType) =
+            ([.. commands], commands.DistinctBy(static entry => entry.Info.Type).ToDictionary(static entry => entry.Info.Type));
         JsonTypeInfo[] roots = [State, .. commands.Select(static command => command.Info)];
-        JsonCoverage.Require(roots);
-        JsonTypeInfo[] types = [.. JsonCoverage.Reach(roots).Select(static one => one.Info)];
-        defaults.IsOff = types.Any(static owner => owner.Properties.Any(property => JsonCoverage.IsPopulated(property, owner)
-            && owner.Options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? held) && held.Kind == JsonTypeInfoKind.Object));
-        Schema = new SchemaBuilder(whole, defaults).Build(State, commands.Select(static command => (command.Name, command.Info)));
+        JsonCoverage.ThrowIfMembersLost(roots);
+        JsonTypeInfo[] types = [.. JsonCoverage.ReachableTypes(roots).Select(static entry => entry.Info)];
+        defaults.IsDisabled = types.Any(static owner => owner.Properties.Any(property => JsonCoverage.IsPopulated(property, owner)
+            && owner.Options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? propertyInfo) && propertyInfo.Kind == JsonTypeInfoKind.Object));
+        Schema = new SchemaBuilder(full, defaults).Build(State, commands.Select(static command => (command.Name, command.Info)));
         SchemaBytes = Schema.Write();
         bool hasConverters = types.Any(static info => info.Converter.GetType().Assembly != typeof(JsonConverter).Assembly
             || info.Properties.Any(static property => property.CustomConverter is not null));
-        string? firstLoss = CheckFirstState(hasConverters);
-        Risks = JsonCoverage.FindRisks(State) ?? firstLoss;
+        string? initialLoss = CheckInitialState(hasConverters);
+        Risks = JsonCoverage.FindRisks(State) ?? initialLoss;
     }
 
     public Type Context { get; }
@@ -68,11 +69,11 @@ internal sealed class JsonContract<TState>
     public JsonTypeInfo<TState> State { get; }
 
     /// <summary>Serializes the state including empty values.</summary>
-    public JsonTypeInfo<TState> WholeState { get; }
+    public JsonTypeInfo<TState> FullState { get; }
 
     public JsonCommand[] Commands { get; }
 
-    public Dictionary<Type, JsonCommand> CommandOfType { get; }
+    public Dictionary<Type, JsonCommand> CommandsByType { get; }
 
     public ObjectSchema Schema { get; }
 
@@ -84,37 +85,39 @@ internal sealed class JsonContract<TState>
     /// <param name="contextType">A generated context. Trimming keeps its properties, which are the only list of its types.</param>
     /// <exception cref="ArgumentException">The context lacks the state or the commands, or would not serialize all their members.</exception>
     public static JsonContract<TState> Of([DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] Type contextType) =>
-        Known.TryGetValue(contextType, out JsonContract<TState>? known) ? known : Known.GetOrAdd(contextType, new JsonContract<TState>(contextType));
+        Cache.TryGetValue(contextType, out JsonContract<TState>? cached)
+            ? cached
+            : Cache.GetOrAdd(contextType, new JsonContract<TState>(contextType));
 
     public StateFingerprint Fingerprint(TState state) => new(state, LayoutOf);
 
-    public string Missing(Type type) => $"{Context.Name} does not know {type.Name}: add [JsonSerializable(typeof({type.Name}))] to it.";
+    public string MissingTypeMessage(Type type) => $"{Context.Name} does not know {type.Name}: add [JsonSerializable(typeof({type.Name}))] to it.";
 
     private TypeLayout LayoutOf(object value) =>
-        _layouts.GetOrAdd(value.GetType(), static (_, given) => new TypeLayout(given.value, given.Options), (value, State.Options));
+        _layouts.GetOrAdd(value.GetType(), static (_, args) => new TypeLayout(args.value, args.Options), (value, State.Options));
 
     // Round-trips a new state. Throws only for states that release 4ad1ca47 also rejected. Any other state must still open, because it may have
     // stored commands, so its problem is returned as a warning.
-    private string? CheckFirstState(bool hasConverters)
+    private string? CheckInitialState(bool hasConverters)
     {
-        TState first = new();
+        TState initial = new();
         bool wasChecked = State.CreateObject is not null;
-        StateFingerprint original, whole, stored;
+        StateFingerprint original, full, stored;
         try
         {
-            (whole, stored, original) = (OfCopy(WholeState), OfCopy(State), Fingerprint(first));
+            (full, stored, original) = (FingerprintCopy(FullState), FingerprintCopy(State), Fingerprint(initial));
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            string reason = JsonFailureLocator.Explain(first, WholeState, failure);
+            string reason = JsonFailureLocator.Explain(initial, FullState, failure);
             return wasChecked ? throw new ArgumentException(reason, failure) : reason;
         }
-        return wasChecked && !hasConverters && original.FindLostComparers(whole) is { } comparers
+        return wasChecked && !hasConverters && original.FindLostComparers(full) is { } comparers
             ? throw new ArgumentException(comparers)
             : original.FindLoss(stored);
 
-        StateFingerprint OfCopy(JsonTypeInfo<TState> info) =>
-            Fingerprint(JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(first, info), info)!);
+        StateFingerprint FingerprintCopy(JsonTypeInfo<TState> info) =>
+            Fingerprint(JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(initial, info), info)!);
     }
 }
 

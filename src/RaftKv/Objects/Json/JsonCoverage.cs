@@ -11,19 +11,19 @@ namespace RaftKv.Objects;
 /// </summary>
 internal static class JsonCoverage
 {
-    private const BindingFlags Declared = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+    private const BindingFlags DeclaredMembers = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     /// <summary>Lists the root types and all types reachable from them, each with the first member path that leads to it.</summary>
-    public static List<(JsonTypeInfo Info, string Path)> Reach(IEnumerable<JsonTypeInfo> roots)
+    public static List<(JsonTypeInfo Info, string Path)> ReachableTypes(IEnumerable<JsonTypeInfo> roots)
     {
         List<(JsonTypeInfo Info, string Path)> found = [.. roots.Select(static root => (root, root.Type.Name))];
         HashSet<Type> seen = [.. found.Select(static root => root.Info.Type)];
         for (int i = 0; i < found.Count; i++)
         {
-            foreach ((Type declared, string step) in HeldTypes(found[i].Info))
+            foreach ((Type declared, string step) in ReferencedTypes(found[i].Info))
             {
-                Type held = Nullable.GetUnderlyingType(declared) ?? declared;
-                if (seen.Add(held) && found[i].Info.Options.TryGetTypeInfo(held, out JsonTypeInfo? next))
+                Type memberType = Nullable.GetUnderlyingType(declared) ?? declared;
+                if (seen.Add(memberType) && found[i].Info.Options.TryGetTypeInfo(memberType, out JsonTypeInfo? next))
                     found.Add((next, found[i].Path + step));
             }
         }
@@ -32,13 +32,13 @@ internal static class JsonCoverage
 
     /// <summary>Rejects classes with members that JSON never stores.</summary>
     /// <exception cref="ArgumentException">A member would be lost. The message lists all such members.</exception>
-    public static void Require(IEnumerable<JsonTypeInfo> roots)
+    public static void ThrowIfMembersLost(IEnumerable<JsonTypeInfo> roots)
     {
         string[] lost =
         [
-            .. Reach(roots).Where(static one => one.Info is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: false })
-                .SelectMany(static one => LostMembers(one.Info)
-                    .Select(member => $"{(one.Info.Type.IsGenericType ? one.Path : one.Info.Type.Name)}.{member}")),
+            .. ReachableTypes(roots).Where(static entry => entry.Info is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: false })
+                .SelectMany(static entry => LostMembers(entry.Info)
+                    .Select(member => $"{(entry.Info.Type.IsGenericType ? entry.Path : entry.Info.Type.Name)}.{member}")),
         ];
         if (lost.Length > 0)
         {
@@ -50,23 +50,24 @@ internal static class JsonCoverage
 
     /// <summary>Describes the members that JSON restores correctly only for some values, each with its fix. Returns null if there are none.</summary>
     public static string? FindRisks(JsonTypeInfo state) =>
-        string.Join(' ', Reach([state]).Select(static one => Risk(one.Info, one.Path)).OfType<string>()) is { Length: > 0 } risks ? risks : null;
+        string.Join(' ', ReachableTypes([state]).Select(static entry => DescribeRisk(entry.Info, entry.Path))
+            .OfType<string>()) is { Length: > 0 } risks ? risks : null;
 
     /// <summary>
-    /// Returns the instance fields of a class and of its base classes below <paramref name="stop"/>, except those marked [JsonIgnore].
+    /// Returns the instance fields of a class and of its base classes below <paramref name="stopAtBase"/>, except those marked [JsonIgnore].
     /// </summary>
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
-    public static IEnumerable<FieldInfo> StoredFields(Type type, Type? stop)
+    public static IEnumerable<FieldInfo> StoredFields(Type type, Type? stopAtBase)
     {
         HashSet<string> ignored = new(StringComparer.OrdinalIgnoreCase);
         List<FieldInfo> fields = [];
-        for (Type? level = type; level is not null && level != stop; level = level.BaseType)
+        for (Type? level = type; level is not null && level != stopAtBase; level = level.BaseType)
         {
-            ignored.UnionWith(level.GetProperties(Declared).Where(IsIgnored).Select(static property => Stem(property.Name)));
-            fields.AddRange(level.GetFields(Declared).Where(static field => !IsIgnored(field)));
+            ignored.UnionWith(level.GetProperties(DeclaredMembers).Where(IsIgnored).Select(static property => PropertyNameOf(property.Name)));
+            fields.AddRange(level.GetFields(DeclaredMembers).Where(static field => !IsIgnored(field)));
         }
-        return fields.Where(field => !ignored.Contains(Stem(field.Name)));
+        return fields.Where(field => !ignored.Contains(PropertyNameOf(field.Name)));
     }
 
     public static bool IsStack(Type type) => TypeLayout.CollectionBase(type)?.Name.Contains("Stack", StringComparison.Ordinal) == true;
@@ -79,7 +80,7 @@ internal static class JsonCoverage
     {
         if (info.Kind != JsonTypeInfoKind.Object || info.Type.IsSealed)
             return;
-        Action<object>? own = info.OnSerializing;
+        Action<object>? original = info.OnSerializing;
         info.OnSerializing = value =>
         {
             if (value.GetType() != info.Type)
@@ -87,11 +88,11 @@ internal static class JsonCoverage
                 throw new NotSupportedException($"A {value.GetType().Name} would be deserialized as a {info.Type.Name}: "
                     + $"give {info.Type.Name} a [JsonDerivedType] with a discriminator for it.");
             }
-            own?.Invoke(value);
+            original?.Invoke(value);
         };
     }
 
-    private static string? Risk(JsonTypeInfo info, string path)
+    private static string? DescribeRisk(JsonTypeInfo info, string path)
     {
         if (info.Type == typeof(object))
             return $"{path} is declared as object, which JSON deserializes as a JsonElement. Declare the type that it holds.";
@@ -101,16 +102,16 @@ internal static class JsonCoverage
             return $"{path} is a stack, which JSON reverses. Use a List<T>.";
         // A collection that does not derive from a .NET collection keeps its items in its own fields. Its type alone cannot show whether data is
         // lost.
-        return TypeLayout.CollectionBase(info.Type) is { } platform && StoredFields(info.Type, platform).FirstOrDefault() is { } field
-            ? $"JSON stores only the items of {NameOf(info.Type)}, and loses {path}.{Stem(field.Name)}. Use a class that has the collection as a "
-                + "property."
+        return TypeLayout.CollectionBase(info.Type) is { } collectionBase && StoredFields(info.Type, collectionBase).FirstOrDefault() is { } field
+            ? $"JSON stores only the items of {NameOf(info.Type)}, and loses {path}.{PropertyNameOf(field.Name)}. "
+                + "Use a class that has the collection as a property."
             : null;
     }
 
-    private static IEnumerable<(Type Type, string Step)> HeldTypes(JsonTypeInfo info) =>
+    private static IEnumerable<(Type Type, string Step)> ReferencedTypes(JsonTypeInfo info) =>
     [
         .. info.Properties.Where(static property => property is { Get: not null, CustomConverter: null, IsExtensionData: false })
-            .Select(static held => (held.PropertyType, $".{TypeLayout.NameOf(held)}")),
+            .Select(static property => (property.PropertyType, $".{TypeLayout.NameOf(property)}")),
         .. info.PolymorphismOptions?.DerivedTypes.Select(static derived => (derived.DerivedType, "")) ?? [],
         .. (info.ElementType is { } element ? [element] : Type.EmptyTypes).Select(static type => (type, "[]")),
     ];
@@ -120,13 +121,13 @@ internal static class JsonCoverage
         HashSet<string> covered = new(StringComparer.OrdinalIgnoreCase);
         foreach (JsonPropertyInfo property in info.Properties)
         {
-            if (property.AttributeProvider is MemberInfo member && (ComesBack(property, info) || IsIgnored(member)))
-                covered.Add(Stem(member.Name));
+            if (property.AttributeProvider is MemberInfo member && (RoundTrips(property, info) || IsIgnored(member)))
+                covered.Add(PropertyNameOf(member.Name));
         }
-        return [.. StoredFields(info.Type, null).Select(static field => Stem(field.Name)).Where(name => !covered.Contains(name))];
+        return [.. StoredFields(info.Type, null).Select(static field => PropertyNameOf(field.Name)).Where(name => !covered.Contains(name))];
     }
 
-    public static bool ComesBack(JsonPropertyInfo property, JsonTypeInfo owner) =>
+    public static bool RoundTrips(JsonPropertyInfo property, JsonTypeInfo owner) =>
         property.Get is not null && (property.Set is not null || property.AssociatedParameter is not null || IsPopulated(property, owner));
 
     public static bool IsPopulated(JsonPropertyInfo property, JsonTypeInfo owner) => JsonObjectCreationHandling.Populate
@@ -135,7 +136,7 @@ internal static class JsonCoverage
     private static bool IsIgnored(MemberInfo member) => member.GetCustomAttribute<JsonIgnoreAttribute>() is { Condition: JsonIgnoreCondition.Always };
 
     // Maps a field to its property's name. Handles compiler-generated backing fields, and the prefixes "_" and "m_".
-    public static string Stem(string name) => name switch
+    public static string PropertyNameOf(string name) => name switch
     {
         ['<', ..] => name[1..name.IndexOf('>', StringComparison.Ordinal)],
         ['m', '_', ..] => name[2..],

@@ -14,15 +14,15 @@ namespace RaftKv.Objects;
 /// </summary>
 internal sealed class JsonDefaults
 {
-    private readonly ConcurrentDictionary<JsonPropertyInfo, Member> _members = new();
+    private readonly ConcurrentDictionary<JsonPropertyInfo, PropertyDefaults> _members = new();
 
     /// <summary>
     /// Disables omission. This is needed if an object is populated in place, because it then starts with values that its owner chose.
     /// </summary>
-    public bool IsOff { get; set; }
+    public bool IsDisabled { get; set; }
 
     /// <summary>The defaults of a property; null if they are unknown.</summary>
-    public Member? Of(JsonPropertyInfo property) => _members.GetValueOrDefault(property);
+    public PropertyDefaults? Find(JsonPropertyInfo property) => _members.GetValueOrDefault(property);
 
     /// <summary>A modifier for the type resolver.</summary>
     public void Modify(JsonTypeInfo info)
@@ -36,8 +36,8 @@ internal sealed class JsonDefaults
                 continue;
             _members[property] = member;
             if (member.IsOmitted)
-                property.ShouldSerialize = (_, value) => IsOff || !IsSameEmpty(value, member.Initial);
-            else if (member.WasOmittedByOptions && !Equals(member.Initial, Argument(null, property.PropertyType)))
+                property.ShouldSerialize = (_, value) => IsDisabled || !IsSameEmpty(value, member.Initial);
+            else if (member.WasOmittedByOptions && !Equals(member.Initial, ValueOrDefault(null, property.PropertyType)))
                 property.ShouldSerialize = static (_, _) => true;
         }
     }
@@ -50,42 +50,44 @@ internal sealed class JsonDefaults
         {
             return probe();
         }
-        catch (Exception rejected) when (rejected is not OutOfMemoryException)
+        catch (Exception error) when (error is not OutOfMemoryException)
         {
             return null;
         }
     }
 
-    private static Member? Examine(JsonPropertyInfo property, JsonTypeInfo owner, object? instance)
+    private static PropertyDefaults? Examine(JsonPropertyInfo property, JsonTypeInfo owner, object? instance)
     {
         JsonParameterInfo? parameter = property.AssociatedParameter;
         bool isArgument = parameter is { IsMemberInitializer: false };
         if (!isArgument && instance is null)
             return null;
-        object? initial = isArgument ? Argument(parameter!.DefaultValue, property.PropertyType) : property.Get!(instance!);
+        object? initial = isArgument ? ValueOrDefault(parameter!.DefaultValue, property.PropertyType) : property.Get!(instance!);
         bool isPlainSetter = owner.CreateObject is not null && property.Set is not null
             && (property.AttributeProvider as PropertyInfo)?.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
         // A missing init-only property is deserialized as the type's default. For a nullable number that is null, not 0.
-        bool isTypeDefault = IsDefault(initial) && Equals(initial, Argument(null, property.PropertyType));
+        bool isTypeDefault = IsDefault(initial) && Equals(initial, ValueOrDefault(null, property.PropertyType));
         bool isRestored = parameter is not null ? isTypeDefault : isPlainSetter && (IsDefault(initial) || IsEmptyCollection(initial));
         JsonIgnoreCondition condition =
             (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition ?? owner.Options.DefaultIgnoreCondition;
-        return new Member(
+        return new PropertyDefaults(
             initial,
             IsOmitted: isRestored && property is { IsRequired: false, CustomConverter: null } && condition != JsonIgnoreCondition.WhenWriting,
             IsOverwritten: parameter is { IsMemberInitializer: true } && !property.IsRequired
-                && !Equals(initial, Argument(null, property.PropertyType)),
+                && !Equals(initial, ValueOrDefault(null, property.PropertyType)),
             WasOmittedByOptions: condition == JsonIgnoreCondition.WhenWritingDefault
-                || (condition == JsonIgnoreCondition.WhenWritingNull && Argument(null, property.PropertyType) is null));
+                || (condition == JsonIgnoreCondition.WhenWritingNull && ValueOrDefault(null, property.PropertyType) is null));
     }
 
-    private static object? Construct(JsonTypeInfo info) => info.CreateObject?.Invoke() ?? (info.ConstructorAttributeProvider is ConstructorInfo make
-        ? make.Invoke([.. make.GetParameters().Select(static one => Argument(one.ParameterType == typeof(string) ? "" : null, one.ParameterType))])
-        : Argument(null, info.Type));
+    private static object? Construct(JsonTypeInfo info) => info.CreateObject?.Invoke()
+        ?? (info.ConstructorAttributeProvider is ConstructorInfo constructor
+        ? constructor.Invoke([.. constructor.GetParameters().Select(
+            static parameter => ValueOrDefault(parameter.ParameterType == typeof(string) ? "" : null, parameter.ParameterType))])
+        : ValueOrDefault(null, info.Type));
 
     [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "No constructor runs, and the generated context keeps the value type.")]
-    private static object? Argument(object? given, Type type) => given is not null
-        ? (Nullable.GetUnderlyingType(type) ?? type) is { IsEnum: true } names ? Enum.ToObject(names, given) : given
+    private static object? ValueOrDefault(object? value, Type type) => value is not null
+        ? (Nullable.GetUnderlyingType(type) ?? type) is { IsEnum: true } enumType ? Enum.ToObject(enumType, value) : value
         : type.IsValueType && Nullable.GetUnderlyingType(type) is null ? RuntimeHelpers.GetUninitializedObject(type) : null;
 
     private static bool IsDefault(object? value) => value switch
@@ -93,7 +95,7 @@ internal sealed class JsonDefaults
         null or false or 0 or 0L or 0U or 0UL or (short)0 or (byte)0 => true,
         decimal number => number is { Scale: 0 } and 0,
         double number => BitConverter.DoubleToInt64Bits(number) == 0,
-        Enum name => name.Equals(Enum.ToObject(name.GetType(), 0)),
+        Enum enumValue => enumValue.Equals(Enum.ToObject(enumValue.GetType(), 0)),
         _ => false,
     };
 
@@ -107,5 +109,5 @@ internal sealed class JsonDefaults
     /// <param name="IsOmitted">Whether that value is left out of the JSON.</param>
     /// <param name="IsOverwritten">Whether the generated deserializer replaces that value with the type's default when it is missing.</param>
     /// <param name="WasOmittedByOptions">Whether the application's options leave out the type's default.</param>
-    internal sealed record Member(object? Initial, bool IsOmitted, bool IsOverwritten, bool WasOmittedByOptions);
+    internal sealed record PropertyDefaults(object? Initial, bool IsOmitted, bool IsOverwritten, bool WasOmittedByOptions);
 }

@@ -15,31 +15,33 @@ internal static class JsonFailureLocator
 
     private static string? Find(object? value, JsonTypeInfo info, string path, int depth)
     {
-        if (value is null || Attempt(() => JsonSerializer.Serialize(Stream.Null, value, info)) is not { } failure)
+        if (value is null || CatchException(() => JsonSerializer.Serialize(Stream.Null, value, info)) is not { } failure)
             return null;
         if (depth == DepthMax)
             return $"{path} is nested too deeply, or is part of a cycle. Refer to an object by its id.";
-        if (info.Type.Name == "ImmutableArray`1" && Attempt(() => ((IEnumerable)value).GetEnumerator()) is not null)
+        if (info.Type.Name == "ImmutableArray`1" && CatchException(() => ((IEnumerable)value).GetEnumerator()) is not null)
             return $"{path} is a default ImmutableArray, which JSON cannot write. Initialize it with [].";
         if (info.PolymorphismOptions is not null && info.Options.TryGetTypeInfo(value.GetType(), out JsonTypeInfo? derived))
             info = derived;
         foreach (JsonPropertyInfo property in info.Properties.Where(static property => property.Get is not null))
         {
-            (string inner, object? part) = ($"{path}.{TypeLayout.NameOf(property)}", null);
-            if (Attempt(() => part = property.Get!(value)) is { } thrown)
-                return $"The getter of {inner} throws {thrown.GetType().Name}. Mark a computed property [JsonIgnore], or make it a method.";
-            if (property.CustomConverter is null && FindIn(part, property.PropertyType, inner) is { } found)
+            (string memberPath, object? memberValue) = ($"{path}.{TypeLayout.NameOf(property)}", null);
+            if (CatchException(() => memberValue = property.Get!(value)) is { } thrown)
+                return $"The getter of {memberPath} throws {thrown.GetType().Name}. Mark a computed property [JsonIgnore], or make it a method.";
+            if (property.CustomConverter is null && FindIn(memberValue, property.PropertyType, memberPath) is { } found)
                 return found;
         }
         IEnumerable items = info.ElementType is null ? Array.Empty<object>() : (value as IDictionary)?.Values ?? value as IEnumerable ?? "";
         return items.Cast<object?>().Select(item => FindIn(item, info.ElementType!, path + "[]")).FirstOrDefault(static found => found is not null)
             ?? $"{path} cannot be written: {failure.Message}";
 
-        string? FindIn(object? part, Type type, string inner) =>
-            info.Options.TryGetTypeInfo(Nullable.GetUnderlyingType(type) ?? type, out JsonTypeInfo? held) ? Find(part, held, inner, depth + 1) : null;
+        string? FindIn(object? memberValue, Type type, string memberPath) =>
+            info.Options.TryGetTypeInfo(Nullable.GetUnderlyingType(type) ?? type, out JsonTypeInfo? memberInfo)
+                ? Find(memberValue, memberInfo, memberPath, depth + 1)
+                : null;
     }
 
-    private static Exception? Attempt(Action action)
+    private static Exception? CatchException(Action action)
     {
         try
         {

@@ -14,23 +14,23 @@ internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaults 
     private const int DepthMax = 48;
     private const int InitialLengthMax = 256;
 
-    private readonly Queue<(Shape Shape, JsonTypeInfo Info, Type[] Ancestors)> _open = new();
-    private int _shapes;
+    private readonly Queue<(JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors)> _pending = new();
+    private int _shapeCount;
 
     public ObjectSchema Build(JsonTypeInfo state, IEnumerable<(string Name, JsonTypeInfo Info)> commands)
     {
         ObjectSchema schema = new() { Name = state.Type.Name, State = Add(state.Type, state, []) };
         schema.Commands.Members = commands.ToDictionary(static command => command.Name, command => Add(command.Info.Type, state, []));
-        while (_shapes < ShapesMax && _open.TryDequeue(out (Shape Shape, JsonTypeInfo Info, Type[] Ancestors) next))
+        while (_shapeCount < ShapesMax && _pending.TryDequeue(out (JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors) next))
             Describe(next.Shape, next.Info, [.. next.Ancestors, next.Info.Type]);
         return schema.Link();
     }
 
-    private Shape Add(Type declared, JsonTypeInfo owner, Type[] ancestors, JsonConverter? converter = null)
+    private JsonShape Add(Type declared, JsonTypeInfo owner, Type[] ancestors, JsonConverter? converter = null)
     {
-        _shapes++;
+        _shapeCount++;
         Type type = Nullable.GetUnderlyingType(declared) ?? declared;
-        Shape shape = new() { RejectsNull = type == declared && (type.IsPrimitive || type.IsEnum || type == typeof(decimal)) };
+        JsonShape shape = new() { RejectsNull = type == declared && (type.IsPrimitive || type.IsEnum || type == typeof(decimal)) };
         if (type.IsEnum)
             shape.Names = Enum.GetNames(type).ToDictionary(static name => name, name => EnumJson(type, name, converter));
         else if (converter is not null || !owner.Options.TryGetTypeInfo(type, out JsonTypeInfo? info))
@@ -40,11 +40,11 @@ internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaults 
         else if (Array.LastIndexOf(ancestors, type) is >= 0 and var level)
             shape.Up = ancestors.Length - level;
         else if (ancestors.Length < DepthMax)
-            _open.Enqueue((shape, info, ancestors));
+            _pending.Enqueue((shape, info, ancestors));
         return shape;
     }
 
-    private void Describe(Shape shape, JsonTypeInfo info, Type[] ancestors)
+    private void Describe(JsonShape shape, JsonTypeInfo info, Type[] ancestors)
     {
         if (info.Kind != JsonTypeInfoKind.Object)
         {
@@ -59,23 +59,23 @@ internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaults 
             if (!property.IsExtensionData)
                 shape.Members[property.Name] = DescribeMember(property, info, ancestors);
         }
-        if (info.PolymorphismOptions is not { } family)
+        if (info.PolymorphismOptions is not { } polymorphism)
             return;
-        (shape.Discriminator, shape.Derived) = (family.TypeDiscriminatorPropertyName, []);
-        foreach (JsonDerivedType derived in family.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null))
+        (shape.Discriminator, shape.Derived) = (polymorphism.TypeDiscriminatorPropertyName, []);
+        foreach (JsonDerivedType derived in polymorphism.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null))
             shape.Derived[$"{derived.TypeDiscriminator}"] = Add(derived.DerivedType, info, ancestors);
     }
 
-    private Shape DescribeMember(JsonPropertyInfo property, JsonTypeInfo owner, Type[] ancestors)
+    private JsonShape DescribeMember(JsonPropertyInfo property, JsonTypeInfo owner, Type[] ancestors)
     {
-        if (!JsonCoverage.ComesBack(property, owner))
-            return new Shape { IsComputed = true };
-        Shape shape = Add(property.PropertyType, owner, ancestors, property.CustomConverter);
+        if (!JsonCoverage.RoundTrips(property, owner))
+            return new JsonShape { IsComputed = true };
+        JsonShape shape = Add(property.PropertyType, owner, ancestors, property.CustomConverter);
         shape.IsRequired = property.IsRequired;
-        if (defaults.Of(property) is not { } member || ToJson(member.Initial, property.PropertyType, property.CustomConverter) is not { } json)
+        if (defaults.Find(property) is not { } member || ToJson(member.Initial, property.PropertyType, property.CustomConverter) is not { } json)
             return shape;
         shape.Initial = json.Length <= InitialLengthMax ? json : null;
-        shape.Omitted = member.IsOmitted && !defaults.IsOff ? json : null;
+        shape.Omitted = member.IsOmitted && !defaults.IsDisabled ? json : null;
         shape.LostInitializer = member.IsOverwritten ? json : null;
         shape.WasOmittedByOptions = member.WasOmittedByOptions;
         return shape;
@@ -87,7 +87,7 @@ internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaults 
     {
         if (value is null)
             return "null";
-        JsonSerializerOptions used = converter is null ? options : new JsonSerializerOptions(options) { Converters = { converter } };
-        return JsonSerializer.Serialize(value, used.GetTypeInfo(type));
+        JsonSerializerOptions effectiveOptions = converter is null ? options : new JsonSerializerOptions(options) { Converters = { converter } };
+        return JsonSerializer.Serialize(value, effectiveOptions.GetTypeInfo(type));
     });
 }

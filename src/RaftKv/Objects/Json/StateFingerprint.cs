@@ -13,7 +13,7 @@ namespace RaftKv.Objects;
 internal sealed class StateFingerprint
 {
     private readonly Func<object, TypeLayout> _layoutOf;
-    private readonly Dictionary<object, PathNode> _places = [];
+    private readonly Dictionary<object, PathNode> _nodes = [];
 
     // The objects visited so far. The value is whether any reference to the object lets commands mutate it.
     private readonly Dictionary<object, bool> _seen = new(ReferenceEqualityComparer.Instance);
@@ -21,8 +21,8 @@ internal sealed class StateFingerprint
     public StateFingerprint(object state, Func<object, TypeLayout> layoutOf)
     {
         _layoutOf = layoutOf;
-        PathNode root = _places[typeof(StateFingerprint)] = new PathNode(state.GetType().Name, 0);
-        Hash = root.Sum = Visit(state, root, isReadOnlyView: false);
+        PathNode root = _nodes[typeof(StateFingerprint)] = new PathNode(state.GetType().Name, 0);
+        Hash = root.HashSum = Visit(state, root, isReadOnlyView: false);
         _seen.Clear();
         _seen.TrimExcess();
     }
@@ -31,7 +31,7 @@ internal sealed class StateFingerprint
 
     /// <summary>Describes the collections whose comparers the copy has lost, with the fix. Returns null if there are none.</summary>
     public string? FindLostComparers(StateFingerprint copy) =>
-        Paths(copy, static (own, other) => other is not null && !own.Comparers.IsSubsetOf(other.Comparers)) is { Length: > 0 } paths
+        Paths(copy, static (original, other) => other is not null && !original.Comparers.IsSubsetOf(other.Comparers)) is { Length: > 0 } paths
             ? $"A JSON round trip would lose the comparer of {paths}. Derive a collection class whose constructor passes the comparer."
             : null;
 
@@ -40,17 +40,17 @@ internal sealed class StateFingerprint
     {
         if (Hash == copy.Hash)
             return null;
-        if (Paths(copy, static (own, other) => own.IsShared && other?.IsShared != true) is { Length: > 0 } shared)
+        if (Paths(copy, static (original, other) => original.IsShared && other?.IsShared != true) is { Length: > 0 } shared)
         {
             return $"A JSON round trip would duplicate an object that is referenced twice, once in {shared}. "
                 + "Replace one reference with the object's ID, or make the object an immutable record.";
         }
-        foreach ((PathNode own, PathNode other) in Changes(copy))
+        foreach ((PathNode original, PathNode other) in Changes(copy))
         {
-            if (own.Types.Except(other.Types).FirstOrDefault() is { } lost && other.Types.Except(own.Types).Any())
+            if (original.Types.Except(other.Types).FirstOrDefault() is { } lost && other.Types.Except(original.Types).Any())
             {
-                return $"{own.Path} holds a {JsonCoverage.NameOf(lost)}, which JSON would deserialize as a "
-                    + $"{JsonCoverage.NameOf(other.Types.Except(own.Types).First())}. Declare the member with the type that it holds.";
+                return $"{original.Path} holds a {JsonCoverage.NameOf(lost)}, which JSON would deserialize as a "
+                    + $"{JsonCoverage.NameOf(other.Types.Except(original.Types).First())}. Declare the member with the type that it holds.";
             }
         }
         PathNode deepest = Changes(copy)[^1].Own;
@@ -62,7 +62,7 @@ internal sealed class StateFingerprint
     }
 
     /// <summary>Returns the path of the innermost member in which the two states differ.</summary>
-    public string FindChange(StateFingerprint other) => Changes(other) is [.., var deepest] ? deepest.Own.Path : _places.Values.First().Path;
+    public string FindChange(StateFingerprint other) => Changes(other) is [.., var deepest] ? deepest.Own.Path : _nodes.Values.First().Path;
 
     private static ulong Mix(ulong hash, ulong value)
     {
@@ -71,94 +71,94 @@ internal sealed class StateFingerprint
         return mixed ^ (mixed >> 32);
     }
 
-    private static ulong OfBytes(ReadOnlySpan<byte> bytes)
+    private static ulong HashBytes(ReadOnlySpan<byte> bytes)
     {
         HashCode hash = new();
         hash.AddBytes(bytes);
         return Mix((uint)hash.ToHashCode(), (ulong)bytes.Length);
     }
 
-    private static ulong OfValue(object value) => value switch
+    private static ulong HashValue(object value) => value switch
     {
-        string text => OfBytes(MemoryMarshal.AsBytes(text.AsSpan())),
+        string text => HashBytes(MemoryMarshal.AsBytes(text.AsSpan())),
         long number => (ulong)number,
         double number => double.IsNaN(number) ? ulong.MaxValue : BitConverter.DoubleToUInt64Bits(number),
         decimal number => Mix((uint)number.GetHashCode(), number.Scale),
         DateTime time => Mix((ulong)time.Ticks, (ulong)time.Kind),
         DateTimeOffset time => Mix((ulong)time.Ticks, (ulong)time.Offset.Ticks),
-        JsonElement json => OfValue(json.ValueKind == JsonValueKind.Undefined ? "" : JsonNode.Parse(json.GetRawText())?.ToJsonString() ?? "null"),
-        JsonDocument json => OfValue(json.RootElement),
-        JsonNode json => OfValue(json.ToJsonString()),
-        Uri address => OfValue(address.OriginalString),
+        JsonElement json => HashValue(json.ValueKind == JsonValueKind.Undefined ? "" : JsonNode.Parse(json.GetRawText())?.ToJsonString() ?? "null"),
+        JsonDocument json => HashValue(json.RootElement),
+        JsonNode json => HashValue(json.ToJsonString()),
+        Uri address => HashValue(address.OriginalString),
         ValueType => (uint)value.GetHashCode(),
-        _ => OfValue(value.ToString() ?? ""),
+        _ => HashValue(value.ToString() ?? ""),
     };
 
     // Returns the members that differ, from the outermost to the innermost.
     private (PathNode Own, PathNode Other)[] Changes(StateFingerprint copy) =>
     [
-        .. _places.Where(place => copy._places.TryGetValue(place.Key, out PathNode? other) && other.Sum != place.Value.Sum)
-            .Select(place => (Own: place.Value, copy._places[place.Key])).OrderBy(static pair => pair.Own.Depth),
+        .. _nodes.Where(node => copy._nodes.TryGetValue(node.Key, out PathNode? other) && other.HashSum != node.Value.HashSum)
+            .Select(node => (Own: node.Value, copy._nodes[node.Key])).OrderBy(static pair => pair.Own.Depth),
     ];
 
-    private string Paths(StateFingerprint copy, Func<PathNode, PathNode?, bool> which) => string.Join(", ", _places
-        .Where(place => which(place.Value, copy._places.GetValueOrDefault(place.Key))).Select(static place => place.Value.Path)
+    private string Paths(StateFingerprint copy, Func<PathNode, PathNode?, bool> predicate) => string.Join(", ", _nodes
+        .Where(node => predicate(node.Value, copy._nodes.GetValueOrDefault(node.Key))).Select(static node => node.Value.Path)
         .Distinct().Order(StringComparer.Ordinal));
 
-    private ulong Visit(object? value, PathNode place, bool isReadOnlyView)
+    private ulong Visit(object? value, PathNode node, bool isReadOnlyView)
     {
         if (value is null)
             return 0;
         if (value is JsonNode or JsonDocument)
-            return OfValue(value);
-        TypeLayout layout = place.LastLayout is { } last && last.Type == value.GetType() ? last : place.LastLayout = _layoutOf(value);
+            return HashValue(value);
+        TypeLayout layout = node.LastLayout is { } last && last.Type == value.GetType() ? last : node.LastLayout = _layoutOf(value);
         Type type = isReadOnlyView && layout.IsPlainCollection ? typeof(IEnumerable) : layout.Type;
-        if (type != place.LastType)
-            place.Types.Add(place.LastType = type);
+        if (type != node.LastType)
+            node.Types.Add(node.LastType = type);
         ulong hash = (uint)type.GetHashCode();
         if (layout.IsPlatformValue || value is string or Enum)
-            return Mix(hash, OfValue(value));
-        if (layout.HasIdentity && value is not Array { Length: 0 } && IsHeldTwice(value, !isReadOnlyView))
+            return Mix(hash, HashValue(value));
+        if (layout.HasIdentity && value is not Array { Length: 0 } && IsSharedMutable(value, !isReadOnlyView))
         {
-            place.IsShared = true;
+            node.IsShared = true;
             return 1;
         }
         if (value is byte[] or ReadOnlyMemory<byte> or Memory<byte>)
-            return Mix(hash, OfBytes((value as ReadOnlyMemory<byte>? ?? value as Memory<byte>? ?? (byte[])value).Span));
+            return Mix(hash, HashBytes((value as ReadOnlyMemory<byte>? ?? value as Memory<byte>? ?? (byte[])value).Span));
         System.Runtime.CompilerServices.RuntimeHelpers.EnsureSufficientExecutionStack();
-        foreach (TypeLayout.Part part in layout.Parts)
+        foreach (TypeLayout.FieldAccessor part in layout.Fields)
         {
-            ref PathNode? known = ref CollectionsMarshal.GetValueRefOrAddDefault(_places, part, out _);
-            PathNode inner = known ??= new PathNode($"{place.Path}.{part.Name}", place.Depth + 1);
-            ulong one = Visit(part.Get(value), inner, part.IsReadOnlyView);
-            inner.Sum += Mix(0, one);
-            hash = Mix(hash, one);
+            ref PathNode? existing = ref CollectionsMarshal.GetValueRefOrAddDefault(_nodes, part, out _);
+            PathNode inner = existing ??= new PathNode($"{node.Path}.{part.Name}", node.Depth + 1);
+            ulong fieldHash = Visit(part.Get(value), inner, part.IsReadOnlyView);
+            inner.HashSum += Mix(0, fieldHash);
+            hash = Mix(hash, fieldHash);
         }
-        return layout.IsCollection && !layout.IsUninitialized(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, place)) : hash;
+        return layout.IsCollection && !layout.IsUninitialized(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, node)) : hash;
     }
 
-    private ulong VisitItems(IEnumerable items, TypeLayout layout, PathNode place)
+    private ulong VisitItems(IEnumerable items, TypeLayout layout, PathNode node)
     {
         ulong hash = 0;
         if (items is IDictionary map)
         {
             for (IDictionaryEnumerator entry = map.GetEnumerator(); entry.MoveNext();)
-                Add(Mix(Visit(entry.Key, place, isReadOnlyView: false), Visit(entry.Value, place, layout.HasShareableItems)));
+                Add(Mix(Visit(entry.Key, node, isReadOnlyView: false), Visit(entry.Value, node, layout.HasShareableItems)));
         }
         else
         {
             foreach (object? item in items)
-                Add(Visit(item, place, layout.HasShareableItems));
+                Add(Visit(item, node, layout.HasShareableItems));
         }
         if (layout.ComparerOf(items) is not { } comparer)
             return hash;
-        place.Comparers.Add(comparer);
+        node.Comparers.Add(comparer);
         return Mix(hash, (uint)comparer.GetHashCode());
 
         void Add(ulong item) => hash = layout.IsUnordered ? hash + Mix(0, item) : Mix(hash, item);
     }
 
-    private bool IsHeldTwice(object value, bool mayChange)
+    private bool IsSharedMutable(object value, bool mayChange)
     {
         ref bool mayChangeElsewhere = ref CollectionsMarshal.GetValueRefOrAddDefault(_seen, value, out bool wasSeen);
         mayChangeElsewhere |= mayChange;
@@ -172,7 +172,7 @@ internal sealed class StateFingerprint
 
         public int Depth => depth;
 
-        public ulong Sum { get; set; }
+        public ulong HashSum { get; set; }
 
         public bool IsShared { get; set; }
 

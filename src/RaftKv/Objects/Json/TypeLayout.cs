@@ -35,11 +35,13 @@ internal sealed class TypeLayout
             ? type.IsValueType || IsPlatformValue || (fields.All(static field => field.IsInitOnly) && HasValueEquality(type))
             : collection.Namespace is "System.Collections.Immutable" or "System.Collections.Frozen";
         HasIdentity = !isImmutable || sample is System.Text.Json.Nodes.JsonNode;
-        Parts = [.. fields.Select(field => new Part(JsonCoverage.Stem(field.Name), field.GetValue, IsShareable(field.FieldType, isImmutable)))];
+        Fields = [.. fields.Select(
+            field => new FieldAccessor(JsonCoverage.PropertyNameOf(field.Name), field.GetValue, IsShareable(field.FieldType, isImmutable)))];
         if (!RuntimeFeature.IsDynamicCodeSupported && !IsPlatformValue && options.TryGetTypeInfo(type, out JsonTypeInfo? info))
         {
-            Parts = [.. Parts, .. info.Properties.Where(one => JsonCoverage.ComesBack(one, info) && !Parts.Any(part => part.Name == NameOf(one)))
-                .Select(one => new Part(NameOf(one), one.Get!, IsShareable(one.PropertyType, isImmutable)))];
+            Fields = [.. Fields, .. info.Properties.Where(
+                property => JsonCoverage.RoundTrips(property, info) && !Fields.Any(part => part.Name == NameOf(property)))
+                .Select(property => new FieldAccessor(NameOf(property), property.Get!, IsShareable(property.PropertyType, isImmutable)))];
             HasIdentity &= fields.Length > 0 || collection is not null || !HasValueEquality(type);
         }
         if (collection is null)
@@ -47,16 +49,16 @@ internal sealed class TypeLayout
         (IsCollection, IsUnordered) = (true, UnorderedNames.Contains(collection.Name));
         HasShareableItems = (collection.GetElementType() ?? collection.GenericTypeArguments.LastOrDefault()) is { } item && IsShareable(item, false);
         IsPlainCollection = collection == type && (type.IsArray || type.Name.StartsWith('<') || (type.IsGenericType
-            && type.GetGenericTypeDefinition() is var open
-            && (open == typeof(List<>) || open == typeof(ImmutableArray<>) || open == typeof(ImmutableList<>))));
+            && type.GetGenericTypeDefinition() is var definition
+            && (definition == typeof(List<>) || definition == typeof(ImmutableArray<>) || definition == typeof(ImmutableList<>))));
         _isImmutableArray = type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ImmutableArray<>);
-        _comparer = Array.Find(type.GetProperties(), static one => one.Name is "Comparer" or "KeyComparer");
+        _comparer = Array.Find(type.GetProperties(), static property => property.Name is "Comparer" or "KeyComparer");
     }
 
     public Type Type { get; }
 
     /// <summary>The fields, except those of a .NET collection base class and those marked [JsonIgnore].</summary>
-    public Part[] Parts { get; }
+    public FieldAccessor[] Fields { get; }
 
     public bool IsPlatformValue { get; }
 
@@ -92,14 +94,14 @@ internal sealed class TypeLayout
     /// <summary>Returns a key that is equal for equivalent comparers, or null if the collection has no comparer.</summary>
     public object? ComparerOf(object collection) => _comparer?.GetValue(collection) switch
     {
-        StringComparer texts when texts.Equals(StringComparer.Ordinal) && _comparer.PropertyType == typeof(IEqualityComparer<string>) =>
+        StringComparer comparer when comparer.Equals(StringComparer.Ordinal) && _comparer.PropertyType == typeof(IEqualityComparer<string>) =>
             EqualityComparer<string>.Default.GetType(),
-        StringComparer texts => texts,
+        StringComparer comparer => comparer,
         var other => other?.GetType(),
     };
 
     private static bool HasValueEquality(Type type) =>
-        type.GetInterfaces().Any(static one => one.IsGenericType && one.GetGenericTypeDefinition() == typeof(IEquatable<>))
+        type.GetInterfaces().Any(static iface => iface.IsGenericType && iface.GetGenericTypeDefinition() == typeof(IEquatable<>))
         || type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType is { } declaring && declaring != typeof(object);
 
     // Arrays in an immutable record count as read-only, because a `with` expression routinely shares them between copies.
@@ -108,7 +110,7 @@ internal sealed class TypeLayout
             && (declared.Name.StartsWith("IReadOnly", StringComparison.Ordinal) || declared.Name == "IEnumerable`1"));
 
     /// <summary>A field.</summary>
-    internal sealed class Part(string name, Func<object, object?> get, bool isReadOnlyView)
+    internal sealed class FieldAccessor(string name, Func<object, object?> get, bool isReadOnlyView)
     {
         public string Name => name;
 

@@ -6,9 +6,9 @@ namespace RaftKv.Objects;
 /// <param name="host">The store.</param>
 /// <param name="name">The object's name.</param>
 /// <param name="action">Describes the work for log messages, such as "store a snapshot".</param>
-/// <param name="pause">The minimum time between two starts.</param>
-/// <param name="succeeded">Called after a successful run. If it is set, the pause applies only after a failure.</param>
-internal sealed class BackgroundJob(ObjectHost host, string name, string action, TimeSpan pause, Action? succeeded = null)
+/// <param name="interval">The minimum time between two starts.</param>
+/// <param name="onSuccess">Called after a successful run. If it is set, the pause applies only after a failure.</param>
+internal sealed class BackgroundJob(ObjectHost host, string name, string action, TimeSpan interval, Action? onSuccess = null)
 {
     private volatile bool _isRunning;
     private long? _startedAt;
@@ -16,7 +16,7 @@ internal sealed class BackgroundJob(ObjectHost host, string name, string action,
 
     public bool IsRunning => _isRunning;
 
-    public bool IsReady => !IsRunning && (_startedAt is not { } started || host.Node.Time.GetElapsedTime(started) >= pause);
+    public bool IsReady => !IsRunning && (_startedAt is not { } started || host.Node.Time.GetElapsedTime(started) >= interval);
 
     /// <summary>Starts the work. A failure is logged, and the caller restarts the work if it is still due.</summary>
     public void Start(Func<Task> work)
@@ -31,15 +31,15 @@ internal sealed class BackgroundJob(ObjectHost host, string name, string action,
         try
         {
             await work().InPlace();
-            (_lastFailure, _startedAt) = (null, succeeded is null ? _startedAt : null);
+            (_lastFailure, _startedAt) = (null, onSuccess is null ? _startedAt : null);
             _isRunning = false;
-            succeeded?.Invoke();
+            onSuccess?.Invoke();
         }
         catch (Exception failure)
         {
             // Do not log warnings and faults here. They were logged where they occurred.
-            bool isKnown = failure is InvalidOperationException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted };
-            if (!isKnown && failure.Message != _lastFailure)
+            bool isAlreadyLogged = failure is InvalidOperationException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted };
+            if (!isAlreadyLogged && failure.Message != _lastFailure)
                 ObjectLog.UpkeepFailed(host.Logger, name, action, failure.Message);
             _lastFailure = failure.Message;
             _isRunning = false;

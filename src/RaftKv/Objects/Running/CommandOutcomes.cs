@@ -6,11 +6,11 @@ namespace RaftKv.Objects;
 /// <summary>Reconciles the local outcomes of commands with those recorded in the store, and records the missing ones. Not thread-safe.</summary>
 /// <remarks>
 /// Replicas may disagree about whether a command throws. Any replica may record its outcomes, and the first record wins. A command has failed if it
-/// has a <see cref="FailureRecord"/>. It has succeeded if it has no such record and the <see cref="SettledRevision"/> covers it.
+/// has a <see cref="FailureRecord"/>. It has succeeded if it has no such record and the <see cref="OutcomeWatermark"/> covers it.
 /// </remarks>
 internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaRoster roster, Action wake)
 {
-    private const int RecordsAtOnce = 64;
+    private const int RecordsPerWrite = 64;
     private const int RecordBytesMax = 192;
     private const int IndexBytesMax = 3;
     private const int MissedHeadStartsMax = 5;
@@ -19,50 +19,51 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
     // until it declares itself again.
     private static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(200);
 
-    private readonly BackgroundJob _recording = new(host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
+    private readonly BackgroundJob _recordJob = new(host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
 
     // The state excludes the commands in both sets. _failed have a failure record. _thrown threw on this replica and have no record yet.
     private readonly HashSet<CommandPosition> _failed = [];
-    private readonly HashSet<CommandPosition> _thrown = [];
-    private KeyValue? _last;
-    private long _awaited;
+    private readonly HashSet<CommandPosition> _failedLocally = [];
+    private KeyValue? _lastEntry;
+    private long _awaitedRevision;
     private long _recordedAt;
-    private OtherReplica? _first;
+    private OtherReplica? _firstRecorder;
     private int _missedHeadStarts;
 
     /// <summary>The revision up to which all outcomes are recorded in the store.</summary>
-    public long Settled { get; private set; }
+    public long RecordedRevision { get; private set; }
 
     /// <summary>The revision of the last entry with commands or a migration that the state includes; 0 for none.</summary>
-    public long Last => _last?.ModRevision ?? 0;
+    public long LastRevision => _lastEntry?.ModRevision ?? 0;
 
     /// <summary>
     /// Whether this replica has outcomes to record. It leaves successes to other replicas unless one of its own callers depends on them.
     /// </summary>
-    public bool HasWork => Last > Settled && (_thrown.Count > 0 || _awaited > Settled || roster.RecordsFirst);
+    public bool HasWork =>
+        LastRevision > RecordedRevision && (_failedLocally.Count > 0 || _awaitedRevision > RecordedRevision || roster.RecordsFirst);
 
     /// <summary>Returns whether all outcomes up to a revision are recorded. If not, the replica records them as soon as it can.</summary>
-    public bool Require(long revision)
+    public bool RequireRecorded(long revision)
     {
-        _awaited = Math.Max(_awaited, revision);
-        return revision <= Settled;
+        _awaitedRevision = Math.Max(_awaitedRevision, revision);
+        return revision <= RecordedRevision;
     }
 
     /// <summary>Resets the outcomes when the replica loads a snapshot.</summary>
     public void Reset(ObjectChanges changes)
     {
         _failed.Clear();
-        _thrown.Clear();
-        (Settled, _last, _awaited, _recordedAt) = (0, null, 0, 0);
-        Learn(changes, changes.Header?.Revision ?? 0, applied: 0);
+        _failedLocally.Clear();
+        (RecordedRevision, _lastEntry, _awaitedRevision, _recordedAt) = (0, null, 0, 0);
+        MergeRecorded(changes, changes.Header?.Revision ?? 0, applied: 0);
     }
 
     /// <summary>Discards the outcomes up to a snapshot's revision, because the snapshot makes them final.</summary>
-    public void Forget(long revision)
+    public void DiscardUpTo(long revision)
     {
         _failed.RemoveWhere(position => position.Revision <= revision);
-        _thrown.RemoveWhere(position => position.Revision <= revision);
-        Settled = Math.Max(Settled, revision);
+        _failedLocally.RemoveWhere(position => position.Revision <= revision);
+        RecordedRevision = Math.Max(RecordedRevision, revision);
     }
 
     /// <summary>Merges the outcomes that were recorded in the store.</summary>
@@ -70,66 +71,68 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
     /// <param name="snapshot">The revision of the snapshot.</param>
     /// <param name="applied">The revision that the state reflects.</param>
     /// <returns>True if a recorded outcome contradicts the local one. The state must then be reloaded.</returns>
-    public bool Learn(ObjectChanges changes, long snapshot, long applied)
+    public bool MergeRecorded(ObjectChanges changes, long snapshot, long applied)
     {
         foreach (CommandPosition position in changes.Failures)
         {
-            if (position.Revision > snapshot && _failed.Add(position) && !_thrown.Remove(position) && position.Revision <= applied)
+            if (position.Revision > snapshot && _failed.Add(position) && !_failedLocally.Remove(position) && position.Revision <= applied)
             {
                 ObjectLog.Overruled(host.Logger, keys.Name, position.ToString());
                 return true;
             }
         }
-        Settled = Math.Max(snapshot, changes.Settled ?? Settled);
-        return _thrown.Count > 0 && _thrown.Min(static position => position.Revision) <= Settled;
+        RecordedRevision = Math.Max(snapshot, changes.RecordedRevision ?? RecordedRevision);
+        return _failedLocally.Count > 0 && _failedLocally.Min(static position => position.Revision) <= RecordedRevision;
     }
 
     /// <summary>Called before the replica applies the commands or the migration of an entry.</summary>
-    public void Begin(KeyValue entry) => _last = entry;
+    public void Begin(KeyValue entry) => _lastEntry = entry;
 
     public bool HasFailed(CommandPosition position) => _failed.Count > 0 && _failed.Contains(position);
 
     /// <summary>Excludes a command of the current entry that threw on this replica and has no failure record.</summary>
     /// <returns>False if the command cannot be excluded, because its caller may have seen it succeed.</returns>
-    public bool TryLeaveOut(CommandPosition position) => position.Revision > Settled && !keys.IsUncontested(_last!.Key.Span) && _thrown.Add(position);
+    public bool TryExclude(CommandPosition position) =>
+        position.Revision > RecordedRevision && !keys.SkipsOutcomeRecord(_lastEntry!.Key.Span) && _failedLocally.Add(position);
 
     /// <summary>Records this replica's outcomes, if that is due.</summary>
     /// <param name="applied">The revision that the state reflects.</param>
     /// <param name="checkpoint">The revision of the last checkpoint.</param>
     public void Maintain(long applied, long checkpoint)
     {
-        if (!HasWork || !_recording.IsReady || applied < Volatile.Read(ref _recordedAt))
+        if (!HasWork || !_recordJob.IsReady || applied < Volatile.Read(ref _recordedAt))
             return;
-        if (roster.FindFirstRecorder() is var first && first != _first)
-            (_first, _missedHeadStarts) = (first, 0);
-        bool yields = _first is not null && _missedHeadStarts < MissedHeadStartsMax;
+        if (roster.FindFirstRecorder() is var first && first != _firstRecorder)
+            (_firstRecorder, _missedHeadStarts) = (first, 0);
+        bool defersToOther = _firstRecorder is not null && _missedHeadStarts < MissedHeadStartsMax;
         // While another replica has a head start, settle only up to the checkpoint. If that replica is stalled, it resumes from the checkpoint, and
         // would stall again on later settled commands.
-        long upTo = yields && checkpoint > Settled ? checkpoint : applied;
+        long upTo = defersToOther && checkpoint > RecordedRevision ? checkpoint : applied;
         List<Operation> puts = [];
-        long room = host.PayloadBytesMax - (2 * RecordBytesMax);
-        foreach (IGrouping<long, CommandPosition> entry in _thrown.GroupBy(static position => position.Revision).OrderBy(static entry => entry.Key))
+        long bytesLeft = host.PayloadBytesMax - (2 * RecordBytesMax);
+        foreach (IGrouping<long, CommandPosition> entry in _failedLocally.GroupBy(static position => position.Revision)
+            .OrderBy(static entry => entry.Key))
         {
-            room -= RecordBytesMax + (IndexBytesMax * entry.Count());
-            if (entry.Key <= upTo && puts.Count < RecordsAtOnce && (room > 0 || puts.Count == 0))
+            bytesLeft -= RecordBytesMax + (IndexBytesMax * entry.Count());
+            if (entry.Key <= upTo && puts.Count < RecordsPerWrite && (bytesLeft > 0 || puts.Count == 0))
                 puts.Add(FailureRecord.Put(host, keys, entry.Key, [.. entry.Select(static position => position.Index)]));
             else
                 upTo = Math.Min(upTo, entry.Key - 1);
         }
-        Compare isFirst = Compare.ModRevision(keys.DecisionsFrom(Settled + 1)).Less(applied + 1);
+        Compare isFirst = Compare.ModRevision(keys.OutcomesFrom(RecordedRevision + 1)).Less(applied + 1);
         // Guards against a diverged store. A member that missed a write has different revisions, and would record outcomes for the wrong commands.
-        Compare isSeenRight = Compare.ModRevision(KeyRange.Single(_last!.Key)).Equal(Last);
-        Transaction record = Transaction.When(isSeenRight, isFirst).Then([.. puts, SettledRevision.Put(keys, upTo)]);
-        _recording.Start(() => RecordAsync(record, yields));
+        Compare entryMatches = Compare.ModRevision(KeyRange.Single(_lastEntry!.Key)).Equal(LastRevision);
+        Transaction record = Transaction.When(entryMatches, isFirst).Then([.. puts, OutcomeWatermark.Put(keys, upTo)]);
+        _recordJob.Start(() => RecordAsync(record, defersToOther));
     }
 
     // The transaction may lose to another replica's. Either way, this replica learns the outcomes by reading the store's changes.
-    private async Task RecordAsync(Transaction record, bool yields)
+    private async Task RecordAsync(Transaction record, bool defersToOther)
     {
-        if (yields)
+        if (defersToOther)
             await Task.Delay(HeadStart, host.Node.Time).InPlace();
         TransactionResult result = await host.TransactAsync(record).InPlace();
-        _missedHeadStarts += yields && result.Succeeded ? 1 : 0;
+        _missedHeadStarts += defersToOther && result.Succeeded ? 1 : 0;
         Volatile.Write(ref _recordedAt, result.Revision);
     }
 }

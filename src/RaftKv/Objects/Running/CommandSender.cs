@@ -10,7 +10,7 @@ namespace RaftKv.Objects;
 /// </summary>
 internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, ReplicaRoster roster)
 {
-    private const int EntryBytesUsual = 128 * 1024;
+    private const int EntryBytesTarget = 128 * 1024;
     private const int LengthBytesMax = 4;
 
     // The bytes that the condition on the declarations adds to a request.
@@ -23,48 +23,48 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
 
     private readonly Lock _lock = new();
     private readonly Queue<ObjectCall<TState>> _queued = new();
-    private readonly SortedDictionary<long, Sent> _sent = [];
-    private long _lastId = roster.Replica;
-    private int _calls;
+    private readonly SortedDictionary<long, SentEntry> _sent = [];
+    private long _lastId = roster.ReplicaId;
+    private int _callCount;
     private long _bytes;
-    private Sent? _applying;
+    private SentEntry? _applying;
     private bool _isSending;
     private bool _isStarted;
-    private RaftKvException? _refusal;
+    private RaftKvException? _stopReason;
 
     /// <summary>Whether any call is pending.</summary>
-    public bool HasCalls => Volatile.Read(ref _calls) > 0;
+    public bool HasCalls => Volatile.Read(ref _callCount) > 0;
 
     /// <summary>Queues a call, or fails it immediately if the sender is stopped or full.</summary>
     public void Add(ObjectCall<TState> call)
     {
-        call.Since = host.Node.Time.GetTimestamp();
+        call.StartedAt = host.Node.Time.GetTimestamp();
         RaftKvException? refusal;
         lock (_lock)
         {
-            refusal = _refusal ?? (_calls < CallsMax && _bytes < BytesMax ? null : Busy());
+            refusal = _stopReason ?? (_callCount < CallsMax && _bytes < BytesMax ? null : BusyError());
             if (refusal is null)
             {
                 _queued.Enqueue(call);
-                Count(call, 1);
+                AdjustCounts(call, 1);
             }
         }
         if (refusal is null)
             Send();
         else
-            call.End(Copy(refusal, WriteOutcome.NotApplied));
+            call.CompleteWith(CopyError(refusal, WriteOutcome.NotApplied));
     }
 
     /// <summary>Writes a migration, ahead of the calls that wait for <see cref="Start"/>.</summary>
     public async Task MigrateAsync(int version)
     {
         ObjectCall<TState, bool> call = new(null, static (_, _) => true, TaskCreationOptions.None) { Version = version };
-        Sent sent;
+        SentEntry sent;
         lock (_lock)
         {
-            if (_refusal is not null)
-                throw Copy(_refusal, WriteOutcome.NotApplied);
-            sent = _sent[++_lastId] = new Sent(_lastId, [Count(call, 1)]);
+            if (_stopReason is not null)
+                throw CopyError(_stopReason, WriteOutcome.NotApplied);
+            sent = _sent[++_lastId] = new SentEntry(_lastId, [AdjustCounts(call, 1)]);
         }
         await WriteAsync(sent).InPlace();
         await call.Task.InPlace();
@@ -74,7 +74,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     public void Resume()
     {
         lock (_lock)
-            (_isStarted, _refusal) = (false, null);
+            (_isStarted, _stopReason) = (false, null);
     }
 
     /// <summary>Keeps new calls in the queue until <see cref="Start"/>.</summary>
@@ -88,7 +88,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     public void Start()
     {
         lock (_lock)
-            (_isStarted, _refusal) = (true, null);
+            (_isStarted, _stopReason) = (true, null);
         Send();
     }
 
@@ -97,7 +97,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     /// replica.
     /// </summary>
     /// <param name="id">The entry's ID, or null when the replica has finished applying.</param>
-    public List<ObjectCall<TState>>? NoteApplying(long? id)
+    public List<ObjectCall<TState>>? MarkApplying(long? id)
     {
         lock (_lock)
             return (_applying = id is null ? null : _sent.GetValueOrDefault(id.Value))?.Calls;
@@ -110,10 +110,10 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     {
         lock (_lock)
         {
-            if (!_sent.Remove(id, out Sent? sent))
+            if (!_sent.Remove(id, out SentEntry? sent))
                 return null;
             foreach (ObjectCall<TState> call in sent.Calls)
-                Count(call, -1);
+                AdjustCounts(call, -1);
             return sent.Calls;
         }
     }
@@ -134,14 +134,14 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         ObjectCall<TState>[] overdue;
         lock (_lock)
         {
-            while (_queued.TryPeek(out ObjectCall<TState>? call) && IsLate(call.Since))
-                unsent.Add(Count(_queued.Dequeue(), -1));
+            while (_queued.TryPeek(out ObjectCall<TState>? call) && HasTimedOut(call.StartedAt))
+                unsent.Add(AdjustCounts(_queued.Dequeue(), -1));
             _applying?.WrittenAt = host.Node.Time.GetTimestamp();
-            _applying?.Calls.ForEach(call => call.Since = host.Node.Time.GetTimestamp());
+            _applying?.Calls.ForEach(call => call.StartedAt = host.Node.Time.GetTimestamp());
             overdue = [.. _sent.Values.SelectMany(static sent => sent.Calls).Where(IsOverdue)];
-            unapplied = [.. _sent.Where(sent => sent.Value.WrittenAt is { } at && IsLate(at)).Select(static sent => sent.Key)];
+            unapplied = [.. _sent.Where(sent => sent.Value.WrittenAt is { } writtenAt && HasTimedOut(writtenAt)).Select(static sent => sent.Key)];
         }
-        unsent.ForEach(call => call.End(reason()));
+        unsent.ForEach(call => call.CompleteWith(reason()));
         foreach (long id in unapplied)
         {
             string message = $"The command is stored, but this replica of '{keys.Name}' did not learn in time whether it succeeded.";
@@ -150,7 +150,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         foreach (ObjectCall<TState> call in overdue)
         {
             string message = $"The deadline passed; the command for '{keys.Name}' may still take effect.";
-            call.End(new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
+            call.CompleteWith(new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
         }
     }
 
@@ -161,19 +161,19 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         long[] sent;
         lock (_lock)
         {
-            _refusal = reason;
+            _stopReason = reason;
             while (_queued.TryDequeue(out ObjectCall<TState>? call))
-                unsent.Add(Count(call, -1));
+                unsent.Add(AdjustCounts(call, -1));
             sent = [.. _sent.Keys];
         }
-        unsent.ForEach(call => call.End(Copy(reason, WriteOutcome.NotApplied)));
+        unsent.ForEach(call => call.CompleteWith(CopyError(reason, WriteOutcome.NotApplied)));
         // The outcome is unknown even for a stored command, because it may still throw or be skipped.
         foreach (long id in sent)
-            Fail(id, Copy(reason, WriteOutcome.Unknown));
+            Fail(id, CopyError(reason, WriteOutcome.Unknown));
     }
 
     /// <summary>Copies an exception for one caller, so that callers do not share a stack trace.</summary>
-    public static RaftKvException Copy(RaftKvException reason, WriteOutcome outcome) =>
+    public static RaftKvException CopyError(RaftKvException reason, WriteOutcome outcome) =>
         new(reason.Message, outcome, reason.LeaderHint, reason.InnerException) { Error = reason.Error };
 
     private void Send()
@@ -202,21 +202,21 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         }
     }
 
-    private async ValueTask WriteAsync(Sent sent)
+    private async ValueTask WriteAsync(SentEntry sent)
     {
         try
         {
             await AppendAsync(sent).InPlace();
         }
-        catch (RaftKvException odd) when (odd.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
+        catch (RaftKvException unexpected) when (unexpected.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
         {
             // Only a member with a diverged store rejects this write with such an error. The other members may have applied it.
-            Fail(sent.Id, Copy(odd, WriteOutcome.Unknown));
+            Fail(sent.Id, CopyError(unexpected, WriteOutcome.Unknown));
         }
-        catch (RaftKvException unanswered) when (unanswered.Outcome == WriteOutcome.Applied)
+        catch (RaftKvException responseLost) when (responseLost.Outcome == WriteOutcome.Applied)
         {
             // Report an unknown outcome: the transaction has run, but its condition may have been false.
-            Fail(sent.Id, Copy(unanswered, WriteOutcome.Unknown));
+            Fail(sent.Id, CopyError(responseLost, WriteOutcome.Unknown));
         }
         catch (Exception failure)
         {
@@ -225,7 +225,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     }
 
     // The write is conditional on the declarations being unchanged since the commands were checked against them.
-    private async ValueTask AppendAsync(Sent sent)
+    private async ValueTask AppendAsync(SentEntry sent)
     {
         // All attempts use one key. If this member's store has diverged, an attempt may fail here although the other members have applied it.
         byte[] key = keys.Entry(host.Signal.Revision, sent.Id);
@@ -234,14 +234,16 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
             RosterView view = roster.Current;
             if (view.HasOtherBuilds)
                 await new ReadThread(host.Node, default);
-            if (Admit(sent, view) is not { } entry)
+            if (BuildEntry(sent, view) is not { } entry)
                 return;
             lock (_lock)
                 sent.Key = key;
             ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
             // The snapshot of a checkpoint replaces the commands before it.
             using ReserveScope? reserve =
-                entry is { IsCheckpoint: true, Follows: > ObjectEntry.HashRequest or ObjectEntry.SnapshotRequest } ? new(ReserveUse.Step) : null;
+                entry is { IsCheckpoint: true, PreviousCheckpoint: > ObjectEntry.HashRequest or ObjectEntry.SnapshotRequest }
+                    ? new(ReserveUse.Step)
+                    : null;
             Compare isNew = Compare.Version(KeyRange.Single(key)).Equal(0);
             Transaction guarded = value.Length > host.PayloadBytesMax - GuardBytesMax
                 ? Transaction.When(isNew)
@@ -256,11 +258,11 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
                 sent.WrittenAt = host.Node.Time.GetTimestamp();
             return;
         }
-        throw Busy();
+        throw BusyError();
     }
 
     // Fails the calls that a running replica could not read, and builds an entry from the rest. Returns null if no call remains.
-    private ObjectEntry? Admit(Sent sent, RosterView view)
+    private ObjectEntry? BuildEntry(SentEntry sent, RosterView view)
     {
         ObjectCall<TState>[] calls;
         lock (_lock)
@@ -279,67 +281,67 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
                     return null;
                 sent.Calls.RemoveAll(refused.ContainsKey);
                 foreach (ObjectCall<TState> call in refused.Keys)
-                    Count(call, -1);
+                    AdjustCounts(call, -1);
                 if ((calls = [.. sent.Calls]).Length == 0)
                     _sent.Remove(sent.Id);
             }
             foreach ((ObjectCall<TState> call, string reason) in refused)
-                call.End(new RaftKvException(reason, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotActive });
+                call.CompleteWith(new RaftKvException(reason, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotActive });
         }
         return calls switch
         {
             [] => null,
-            [{ Command: null } only] => new ObjectEntry { Commands = [], Follows = only.Revision, Version = only.Version },
+            [{ Command: null } single] => new ObjectEntry { Commands = [], PreviousCheckpoint = single.Revision, Version = single.Version },
             _ => new ObjectEntry { Commands = Array.ConvertAll(calls, static call => (ReadOnlyMemory<byte>)call.Command) },
         };
     }
 
     // Takes the next batch of commands, or a single checkpoint. If the queue is empty, clears _isSending and returns null.
-    private Sent? TakeNext()
+    private SentEntry? TakeNext()
     {
         lock (_lock)
         {
             List<ObjectCall<TState>> calls = [];
-            long room = Math.Min(EntryBytesUsual, host.PayloadBytesMax - GuardBytesMax);
+            long bytesLeft = Math.Min(EntryBytesTarget, host.PayloadBytesMax - GuardBytesMax);
             while (_isStarted && _queued.TryPeek(out ObjectCall<TState>? call))
             {
-                if (call.IsOver)
+                if (call.IsCompleted)
                 {
-                    Count(_queued.Dequeue(), -1);
+                    AdjustCounts(_queued.Dequeue(), -1);
                     continue;
                 }
-                room -= call.Command is { } command ? command.Length + LengthBytesMax : int.MaxValue;
-                if (room < 0 && calls.Count > 0)
+                bytesLeft -= call.Command is { } command ? command.Length + LengthBytesMax : int.MaxValue;
+                if (bytesLeft < 0 && calls.Count > 0)
                     break;
                 calls.Add(_queued.Dequeue());
             }
             _isSending = calls.Count > 0;
-            return _isSending ? _sent[++_lastId] = new Sent(_lastId, calls) : null;
+            return _isSending ? _sent[++_lastId] = new SentEntry(_lastId, calls) : null;
         }
     }
 
     private void Fail(long id, Exception failure)
     {
         foreach (ObjectCall<TState> call in Take(id) ?? [])
-            call.End(failure is RaftKvException known ? Copy(known, known.Outcome) : failure);
+            call.CompleteWith(failure is RaftKvException error ? CopyError(error, error.Outcome) : failure);
     }
 
-    private ObjectCall<TState> Count(ObjectCall<TState> call, int sign)
+    private ObjectCall<TState> AdjustCounts(ObjectCall<TState> call, int sign)
     {
-        (_calls, _bytes) = (_calls + sign, _bytes + (sign * (call.Command?.Length ?? 0)));
+        (_callCount, _bytes) = (_callCount + sign, _bytes + (sign * (call.Command?.Length ?? 0)));
         return call;
     }
 
-    private bool IsLate(long since) => host.Node.Time.GetElapsedTime(since) > host.RequestTimeout;
+    private bool HasTimedOut(long since) => host.Node.Time.GetElapsedTime(since) > host.RequestTimeout;
 
     // The margin lets a write that was sent at once report its own failure, whose outcome may be more precise.
     private bool IsOverdue(ObjectCall<TState> call) =>
-        call is { Command: not null, IsOver: false } && host.Node.Time.GetElapsedTime(call.Since) > host.RequestTimeout * 1.05;
+        call is { Command: not null, IsCompleted: false } && host.Node.Time.GetElapsedTime(call.StartedAt) > host.RequestTimeout * 1.05;
 
-    private RaftKvException Busy() =>
+    private RaftKvException BusyError() =>
         new($"Too many commands wait for the object '{keys.Name}'; try again.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
 
-    private sealed class Sent(long id, List<ObjectCall<TState>> calls)
+    private sealed class SentEntry(long id, List<ObjectCall<TState>> calls)
     {
         public long Id => id;
 

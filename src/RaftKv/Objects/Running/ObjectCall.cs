@@ -8,7 +8,7 @@ internal abstract class ObjectCall<TState>
     /// <summary>The serialized command, or null for other kinds of calls.</summary>
     public byte[]? Command { get; init; }
 
-    /// <summary>For a checkpoint, <see cref="ObjectEntry.Follows"/>; for a query, the revision that it must see.</summary>
+    /// <summary>For a checkpoint, <see cref="ObjectEntry.PreviousCheckpoint"/>; for a query, the revision that it must see.</summary>
     public long Revision { get; init; }
 
     /// <summary>For a migration, <see cref="ObjectEntry.Version"/>.</summary>
@@ -17,19 +17,19 @@ internal abstract class ObjectCall<TState>
     /// <summary>
     /// The command as deserialized from <see cref="Command"/>. Cleared when it is applied, because the state may then reference parts of it.
     /// </summary>
-    public ICommand<TState>? Copy { get; set; }
+    public ICommand<TState>? CommandCopy { get; set; }
 
     /// <summary>For a query that has run, identifies the state that it saw: the replica's load count and the revision of its last command.</summary>
-    public (long Loads, long Revision)? RanOn { get; set; }
+    public (long Loads, long Revision)? ObservedState { get; set; }
 
     /// <summary>Whether the caller expects a value from <c>Apply</c>.</summary>
     public bool HasResult { get; init; }
 
     /// <summary>The timestamp at which the call began to wait.</summary>
-    public long Since { get; set; }
+    public long StartedAt { get; set; }
 
     /// <summary>Whether the call has completed or was canceled.</summary>
-    public abstract bool IsOver { get; }
+    public abstract bool IsCompleted { get; }
 
     /// <summary>The exception to report to the caller, if any.</summary>
     public Exception? Failure { get; set; }
@@ -42,41 +42,42 @@ internal abstract class ObjectCall<TState>
     /// <summary>
     /// Completes the call with its result or <see cref="Failure"/>. Do not hold a lock: in a simulation, the caller's continuation runs inline.
     /// </summary>
-    public void Complete() => End(Failure);
+    public void Complete() => CompleteWith(Failure);
 
     /// <summary>Completes the call with its result, or with the given exception.</summary>
-    public void End(Exception? failure)
+    public void CompleteWith(Exception? failure)
     {
         _cancellation.Unregister();
-        Answer(failure);
+        SetOutcome(failure);
     }
 
     /// <summary>Registers a cancellation token. Call it before the call is shared with other threads.</summary>
-    public void Observe(CancellationToken token) =>
+    public void RegisterCancellation(CancellationToken token) =>
         _cancellation = token.UnsafeRegister(static (call, token) => ((ObjectCall<TState>)call!).Cancel(token), this);
 
-    protected abstract void Answer(Exception? failure);
+    protected abstract void SetOutcome(Exception? failure);
 
     protected abstract void Cancel(CancellationToken token);
 }
 
 /// <summary>A call with a result.</summary>
-/// <param name="subject">The query; null for a command.</param>
+/// <param name="query">The query; null for a command.</param>
 /// <param name="run">Runs the query or the command on the state.</param>
-/// <param name="waiting">Controls whether the caller's continuation runs inline.</param>
-internal sealed class ObjectCall<TState, TResult>(object? subject, Func<object?, TState, TResult> run, TaskCreationOptions waiting)
+/// <param name="taskOptions">Controls whether the caller's continuation runs inline.</param>
+internal sealed class ObjectCall<TState, TResult>(object? query, Func<object?, TState, TResult> run, TaskCreationOptions taskOptions)
     : ObjectCall<TState>
 {
-    private readonly TaskCompletionSource<TResult> _answer = new(waiting);
+    private readonly TaskCompletionSource<TResult> _completion = new(taskOptions);
     private TResult? _result;
 
-    public Task<TResult> Task => _answer.Task;
+    public Task<TResult> Task => _completion.Task;
 
-    public override bool IsOver => _answer.Task.IsCompleted;
+    public override bool IsCompleted => _completion.Task.IsCompleted;
 
-    public override void Run(TState state, ICommand<TState>? command) => _result = run(command ?? subject, state);
+    public override void Run(TState state, ICommand<TState>? command) => _result = run(command ?? query, state);
 
-    protected override void Answer(Exception? failure) => _ = failure is null ? _answer.TrySetResult(_result!) : _answer.TrySetException(failure);
+    protected override void SetOutcome(Exception? failure) =>
+        _ = failure is null ? _completion.TrySetResult(_result!) : _completion.TrySetException(failure);
 
-    protected override void Cancel(CancellationToken token) => _answer.TrySetCanceled(token);
+    protected override void Cancel(CancellationToken token) => _completion.TrySetCanceled(token);
 }

@@ -20,12 +20,12 @@ internal sealed class ObjectReplica<TState>
     private readonly Lock _lock = new();
 
     // Deferred responses and snapshots for this replica's entries. Each waits until the outcomes up to its revision are recorded.
-    private readonly Queue<(long Revision, long Id, Action<long> Finish)> _held = new();
+    private readonly Queue<(long Revision, long Id, Action<long> Finish)> _deferred = new();
 
     // The store's restart count when the state was loaded, or -1 while the state must not be read.
-    private long _loadedAt = -1;
-    private long _loads;
-    private long _count;
+    private long _restartsAtLoad = -1;
+    private long _loadCount;
+    private long _entryCount;
     private int _version;
     private ObjectSchema? _storedSchema;
 
@@ -34,8 +34,8 @@ internal sealed class ObjectReplica<TState>
     private bool _isFrozen;
 
     // The command that is being applied, so that operators can find one that never returns.
-    private (ObjectEntry? Entry, int Index) _running;
-    private (string? Position, long Since) _watched;
+    private (ObjectEntry? Entry, int Index) _runningCommand;
+    private (string? Position, long Since) _watchedCommand;
 
     public ObjectReplica(ObjectHub hub, ObjectKeys keys, ObjectCodec<TState> codec, Action wake)
     {
@@ -43,7 +43,8 @@ internal sealed class ObjectReplica<TState>
         (int latest, int target) = Versions();
         _reader = new ObjectReader(_host.Reader, keys);
         _warnings = new ObjectWarnings(_host.Logger, keys.Name);
-        _state = new ObjectState<TState>(codec, () => _warnings.Diverge("the same commands produced a different state when they were applied again"));
+        _state = new ObjectState<TState>(
+            codec, () => _warnings.ReportDivergence("the same commands produced a different state when they were applied again"));
         Roster = new ReplicaRoster(hub, keys, codec.Schema, codec.SchemaBytes) { LatestVersion = latest };
         Sender = new CommandSender<TState>(_host, keys, Roster);
         Snapshots = new ObjectSnapshots<TState>(_host, keys, codec, _state, Roster, Sender, _warnings, wake);
@@ -51,8 +52,10 @@ internal sealed class ObjectReplica<TState>
         _outcomes = new CommandOutcomes(_host, keys, Roster, wake);
         _stall = new ObjectStall(_host, keys, Roster);
         if (codec.Risks is { } risks)
+        {
             _warnings.Set(WarningKind.Serialization,
                 $"No snapshot of the object '{keys.Name}' is stored, because serialization would change its state: {risks}");
+        }
     }
 
     public ReplicaRoster Roster { get; }
@@ -67,16 +70,16 @@ internal sealed class ObjectReplica<TState>
     public long Applied { get; private set; }
 
     /// <inheritdoc cref="ReplicatedObject{TState}.Warning"/>
-    public string? Warning => _warnings.First;
+    public string? Warning => _warnings.MostUrgent;
 
     /// <summary>Whether no warning rules out a snapshot by this replica. Thread-safe.</summary>
     public bool MaySnapshot => !_warnings.BlocksSnapshots && !_warnings.Has(WarningKind.Hung);
 
     /// <summary>The store's restart count when the state was loaded.</summary>
-    public long LoadedAt => Volatile.Read(ref _loadedAt);
+    public long RestartsAtLoad => Volatile.Read(ref _restartsAtLoad);
 
     /// <summary>Whether the state is loaded, and the store has not been replaced since.</summary>
-    public bool IsLoaded => LoadedAt == _host.Signal.Restarts;
+    public bool IsLoaded => RestartsAtLoad == _host.Signal.Restarts;
 
     /// <summary>Whether the replica is blocked at a command that it cannot apply. Thread-safe.</summary>
     public bool IsStalled => _stall.IsActive;
@@ -96,29 +99,29 @@ internal sealed class ObjectReplica<TState>
         long restarts = _host.Signal.Restarts;
         if (!IsLoaded)
             Unload();
-        ObjectChanges changes = IsLoaded ? _reader.ReadAfter(Applied, _count) : _reader.ReadAll();
+        ObjectChanges changes = IsLoaded ? _reader.ReadAfter(Applied, _entryCount) : _reader.ReadAll();
         if (changes.HasDeclarations)
             Roster.Refresh();
-        if (Roster.Current.Stored is var stored && stored != _storedSchema)
+        if (Roster.Current.StoredSchema is var stored && stored != _storedSchema)
         {
-            _codec.Use(stored);
+            _codec.UseStoredSchema(stored);
             _storedSchema = stored;
         }
-        bool isOutdated = !changes.IsWhole && (MustReload(changes) || _outcomes.Learn(changes, Snapshots.Header?.Revision ?? 0, Applied));
+        bool isOutdated = !changes.IsFullLoad && (MustReload(changes) || _outcomes.MergeRecorded(changes, Snapshots.Header?.Revision ?? 0, Applied));
         bool hasChanged = !isOutdated && Apply(changes, restarts);
-        if (changes.IsWhole)
-            SnapshotCoveredCalls.End(_host, _keys, Sender, changes);
-        if (isOutdated || _stall.IsActive || (IsLoaded && changes is { IsWhole: false, Header: { } header } && Snapshots.NoteStored(header)))
+        if (changes.IsFullLoad)
+            SnapshotCoveredCalls.Complete(_host, _keys, Sender, changes);
+        if (isOutdated || _stall.IsActive || (IsLoaded && changes is { IsFullLoad: false, Header: { } header } && Snapshots.OnStored(header)))
         {
             Unload();
             return Advance();
         }
-        if (IsLoaded && changes.Header is { } covering)
+        if (IsLoaded && changes.Header is { } snapshot)
         {
-            _outcomes.Forget(covering.Revision);
-            FinishHeld();
+            _outcomes.DiscardUpTo(snapshot.Revision);
+            FinishDeferred();
         }
-        Roster.StalledAt = Snapshots.Replay.Awaited;
+        Roster.StalledAt = Snapshots.Replay.AwaitedRevision;
         return hasChanged;
     }
 
@@ -133,25 +136,25 @@ internal sealed class ObjectReplica<TState>
     {
         if (!_isFrozen)
             _outcomes.Maintain(Applied, Snapshots.LastCheckpoint);
-        Upgrades.Maintain(_version, Rehearse, Snapshots.ConfirmReplay(Applied));
+        Upgrades.Maintain(_version, DryRunMigration, Snapshots.ConfirmReplay(Applied));
         if (Upgrades.HasJoined)
             Snapshots.Maintain();
     }
 
     /// <summary>Whether a linearizable query must wait, because it saw a command whose outcome is not recorded yet.</summary>
-    public bool IsHolding(ObjectCall<TState> query) =>
-        query is { Revision: > 0, RanOn: var (loads, revision) } && loads == _loads && !_isFrozen && !_outcomes.Require(revision);
+    public bool MustDefer(ObjectCall<TState> query) =>
+        query is { Revision: > 0, ObservedState: var (loads, revision) } && loads == _loadCount && !_isFrozen && !_outcomes.RequireRecorded(revision);
 
     /// <summary>Warns if a command has not returned within the request timeout. Runs on the timer's thread.</summary>
-    public void WatchCommand()
+    public void WarnIfCommandHangs()
     {
-        string? position = Applying();
-        if (position != _watched.Position)
+        string? position = RunningPosition();
+        if (position != _watchedCommand.Position)
         {
-            _watched = (position, _host.Node.Time.GetTimestamp());
+            _watchedCommand = (position, _host.Node.Time.GetTimestamp());
             _warnings.Set(WarningKind.Hung, null);
         }
-        else if (position is not null && _host.Node.Time.GetElapsedTime(_watched.Since) >= _host.RequestTimeout)
+        else if (position is not null && _host.Node.Time.GetElapsedTime(_watchedCommand.Since) >= _host.RequestTimeout)
         {
             _warnings.Set(WarningKind.Hung, $"The command at {position} of the object '{_keys.Name}' has not returned, so all calls to the object "
                 + $"wait. If it never returns, run `raftkv objects skip {_keys.Name} {position}` and restart the replicas.");
@@ -160,19 +163,19 @@ internal sealed class ObjectReplica<TState>
 
     /// <summary>Runs a query if the state is loaded. Serializable queries may run on any thread.</summary>
     /// <param name="query">The query.</param>
-    /// <param name="patience">How long to wait for the state's lock.</param>
+    /// <param name="lockTimeout">How long to wait for the state's lock.</param>
     /// <returns>Whether the query has completed.</returns>
-    public bool TryQuery(ObjectCall<TState> query, TimeSpan patience)
+    public bool TryQuery(ObjectCall<TState> query, TimeSpan lockTimeout)
     {
-        if (!_lock.TryEnter(patience))
+        if (!_lock.TryEnter(lockTimeout))
             return false;
         try
         {
             if (!IsLoaded)
                 return false;
-            if (query.RanOn?.Loads != _loads)
+            if (query.ObservedState?.Loads != _loadCount)
             {
-                (query.RanOn, query.Failure) = ((_loads, _outcomes.Last), null);
+                (query.ObservedState, query.Failure) = ((_loadCount, _outcomes.LastRevision), null);
                 query.Run(_state.Value, command: null);
             }
         }
@@ -184,7 +187,7 @@ internal sealed class ObjectReplica<TState>
         {
             _lock.Exit();
         }
-        if (IsHolding(query))
+        if (MustDefer(query))
             return false;
         query.Complete();
         return true;
@@ -195,7 +198,7 @@ internal sealed class ObjectReplica<TState>
     {
         lock (_lock)
         {
-            Volatile.Write(ref _loadedAt, -1);
+            Volatile.Write(ref _restartsAtLoad, -1);
             _state.Release();
         }
     }
@@ -212,32 +215,36 @@ internal sealed class ObjectReplica<TState>
             LatestVersion = Roster.LatestVersion,
             SnapshotBytes = header?.Length ?? 0,
             SnapshotRevision = header?.Revision ?? 0,
-            SnapshotAgeSeconds = Snapshots.StoredAt is { } at ? Math.Round(_host.Node.Time.GetElapsedTime(at).TotalSeconds) : null,
-            Entries = Math.Max(0, _count - (header?.Count ?? 0)),
-            Applying = Applying(),
+            SnapshotAgeSeconds = Snapshots.StoredAt is { } storedAt ? Math.Round(_host.Node.Time.GetElapsedTime(storedAt).TotalSeconds) : null,
+            Entries = Math.Max(0, _entryCount - (header?.Count ?? 0)),
+            Applying = RunningPosition(),
             Warning = Warning,
         };
     }
 
     private static (int Latest, int Target) Versions()
     {
-        if (!typeof(TState).IsAssignableTo(typeof(IVersionedState)) || new TState() is not IVersionedState first)
+        if (!typeof(TState).IsAssignableTo(typeof(IVersionedState)) || new TState() is not IVersionedState initial)
             return (0, 0);
         string type = typeof(TState).Name;
-        if (first.Version != 0)
-            throw new ArgumentException($"{type}.Version starts at {first.Version}. Remove its initializer, or stored states would skip migrations.");
-        return first.TargetVersion >= 0 && first.TargetVersion <= first.LatestVersion
-            ? (first.LatestVersion, first.TargetVersion)
-            : throw new ArgumentException($"{type}.TargetVersion is {first.TargetVersion}. Use 0 to LatestVersion ({first.LatestVersion}).");
+        if (initial.Version != 0)
+        {
+            throw new ArgumentException(
+                $"{type}.Version starts at {initial.Version}. Remove its initializer, or stored states would skip migrations.");
+        }
+        return initial.TargetVersion >= 0 && initial.TargetVersion <= initial.LatestVersion
+            ? (initial.LatestVersion, initial.TargetVersion)
+            : throw new ArgumentException($"{type}.TargetVersion is {initial.TargetVersion}. Use 0 to LatestVersion ({initial.LatestVersion}).");
     }
 
-    private string? Applying() => _running is ({ } entry, int index) ? new CommandPosition(entry.Source!.ModRevision, index).ToString() : null;
+    private string? RunningPosition() =>
+        _runningCommand is ({ } entry, int index) ? new CommandPosition(entry.Source!.ModRevision, index).ToString() : null;
 
-    private bool Rehearse(int version)
+    private bool DryRunMigration(int version)
     {
         lock (_lock)
         {
-            Exception? thrown = _state.Apply((default, version), null, null, isRehearsal: true);
+            Exception? thrown = _state.Apply((default, version), null, null, isDryRun: true);
             _ = _state.Value;
             if (thrown is not null)
                 WarnOfMigration(version, thrown);
@@ -252,41 +259,41 @@ internal sealed class ObjectReplica<TState>
         thrown);
 
     private bool MustReload(ObjectChanges changes) => _isFrozen
-        ? !_host.Proposer.RefusesPuts || changes is not { Entries: [], Failures: [], Settled: null, Header: null }
+        ? !_host.Proposer.RefusesPuts || changes is not { Entries: [], Failures: [], RecordedRevision: null, Header: null }
         : _outcomes.HasWork && _host.Proposer.RefusesPuts;
 
     private bool Apply(ObjectChanges changes, long restarts)
     {
-        bool hasChanged = changes.IsWhole;
+        bool hasChanged = changes.IsFullLoad;
         try
         {
             lock (_lock)
             {
-                Volatile.Write(ref _loadedAt, -1);
-                int count = changes.IsWhole ? Load(changes) : changes.Entries.Count;
+                Volatile.Write(ref _restartsAtLoad, -1);
+                int count = changes.IsFullLoad ? Load(changes) : changes.Entries.Count;
                 for (int i = 0; i < count && !_stall.IsActive; i++)
-                    hasChanged |= Apply(changes.Entries[i], changes.IsWhole);
+                    hasChanged |= Apply(changes.Entries[i], changes.IsFullLoad);
                 if (_stall.IsActive)
                     return false;
-                _count += changes.Entries.Count - count;
+                _entryCount += changes.Entries.Count - count;
                 (Applied, _version) = (changes.Revision, _state.Version);
-                Volatile.Write(ref _loadedAt, restarts);
+                Volatile.Write(ref _restartsAtLoad, restarts);
             }
         }
         finally
         {
-            _running = default;
-            Sender.NoteApplying(null);
-            FinishHeld();
+            _runningCommand = default;
+            Sender.MarkApplying(null);
+            FinishDeferred();
         }
         return hasChanged;
     }
 
-    private void FinishHeld()
+    private void FinishDeferred()
     {
-        while (_held.TryPeek(out (long Revision, long Id, Action<long> Finish) next) && _outcomes.Require(next.Revision))
+        while (_deferred.TryPeek(out (long Revision, long Id, Action<long> Finish) next) && _outcomes.RequireRecorded(next.Revision))
         {
-            _held.Dequeue();
+            _deferred.Dequeue();
             if (Sender.Take(next.Id) is not null)
                 next.Finish(Applied);
         }
@@ -295,21 +302,21 @@ internal sealed class ObjectReplica<TState>
     // Returns how many of the entries to apply.
     private int Load(ObjectChanges changes)
     {
-        _held.Clear();
+        _deferred.Clear();
         RequireVersion(changes.Header?.Version ?? 0);
         _state.Load(changes.State);
         _outcomes.Reset(changes);
         _isFrozen = _host.Proposer.RefusesPuts;
         int count = changes.Entries.Count;
         // While frozen, drop the unsettled entries at the end. Keep entries of earlier releases, which may have been acknowledged without a record.
-        while (_isFrozen && count > 0 && changes.Entries[count - 1].Source is { } last && last.ModRevision > _outcomes.Settled
-            && _keys.IsContested(last.Key.Span))
+        while (_isFrozen && count > 0 && changes.Entries[count - 1].Source is { } last && last.ModRevision > _outcomes.RecordedRevision
+            && _keys.AwaitsOutcome(last.Key.Span))
         {
             count--;
         }
-        _count = changes.Header?.Count ?? 0;
-        _loads++;
-        Snapshots.NoteLoaded(changes.Header);
+        _entryCount = changes.Header?.Count ?? 0;
+        _loadCount++;
+        Snapshots.OnLoaded(changes.Header);
         return count;
     }
 
@@ -324,12 +331,12 @@ internal sealed class ObjectReplica<TState>
 
     private bool Apply(ObjectEntry entry, bool isLoading)
     {
-        _count++;
+        _entryCount++;
         long id = _keys.IdOf(entry.Source!.Key.Span);
-        List<ObjectCall<TState>>? calls = Sender.NoteApplying(id);
-        Action<long>? finish = entry.IsCheckpoint ? Snapshots.Apply(entry, _count, calls?[0], isLoading) : ApplyCommands(entry, calls);
+        List<ObjectCall<TState>>? calls = Sender.MarkApplying(id);
+        Action<long>? finish = entry.IsCheckpoint ? Snapshots.Apply(entry, _entryCount, calls?[0], isLoading) : ApplyCommands(entry, calls);
         if (finish is not null && !_stall.IsActive)
-            _held.Enqueue((_outcomes.Last, id, finish));
+            _deferred.Enqueue((_outcomes.LastRevision, id, finish));
         return !entry.IsCheckpoint;
     }
 
@@ -339,7 +346,7 @@ internal sealed class ObjectReplica<TState>
         _outcomes.Begin(entry.Source!);
         for (int i = 0; i < Math.Max(1, entry.Commands.Count) && !_stall.IsActive; i++)
             Apply(entry, i, calls?[i]);
-        Snapshots.NoteCommands(entry.Source!, isOwn: calls is not null);
+        Snapshots.OnCommands(entry.Source!, isLocal: calls is not null);
         return calls is null ? null : _ => calls.ForEach(static call => call.Complete());
     }
 
@@ -348,28 +355,28 @@ internal sealed class ObjectReplica<TState>
         CommandPosition position = new(entry.Source!.ModRevision, index);
         // A command that is recorded as failed still runs if its caller is waiting, so that the caller gets the original exception.
         bool hasFailed = _outcomes.HasFailed(position);
-        if (hasFailed && call is not { IsOver: false })
+        if (hasFailed && call is not { IsCompleted: false })
             return;
-        _running = (entry, index);
+        _runningCommand = (entry, index);
         RequireVersion(entry.Version);
         bool migrates = entry.Version > 0 && entry.Version > _state.Version;
-        Exception? thrown = migrates ? _state.Apply((default, entry.Version), null, null, isRehearsal: hasFailed) : null;
+        Exception? thrown = migrates ? _state.Apply((default, entry.Version), null, null, isDryRun: hasFailed) : null;
         if (entry.Version == 0 && Read(entry, index, call) is { } command)
-            thrown = _state.Apply((entry.Commands[index], 0), command, call, isRehearsal: hasFailed);
-        call?.Failure = thrown ?? (hasFailed ? SnapshotCoveredCalls.Overruled(position) : null);
+            thrown = _state.Apply((entry.Commands[index], 0), command, call, isDryRun: hasFailed);
+        call?.Failure = thrown ?? (hasFailed ? SnapshotCoveredCalls.RecordedAsFailedError(position) : null);
         if (thrown is null)
         {
             if (migrates && !hasFailed)
                 ObjectLog.Migrated(_host.Logger, _keys.Name, entry.Version);
             return;
         }
-        Snapshots.NoteRollback(_state.RebuildBytes);
+        Snapshots.OnRollback(_state.RebuildBytes);
         if (migrates)
         {
-            Upgrades.NoteFailedMigration();
+            Upgrades.OnMigrationFailed();
             WarnOfMigration(entry.Version, thrown);
         }
-        if (!hasFailed && !_outcomes.TryLeaveOut(position))
+        if (!hasFailed && !_outcomes.TryExclude(position))
             Stall(entry, index, thrown);
     }
 
@@ -378,8 +385,8 @@ internal sealed class ObjectReplica<TState>
     {
         try
         {
-            ICommand<TState> command = call?.Copy ?? _state.ReadCommand(entry.Commands[index]);
-            call?.Copy = null;
+            ICommand<TState> command = call?.CommandCopy ?? _state.ReadCommand(entry.Commands[index]);
+            call?.CommandCopy = null;
             return command;
         }
         catch (InvalidDataException unreadable)
@@ -398,7 +405,7 @@ internal sealed class ObjectReplica<TState>
             + (thrown is OutOfMemoryException ? "Give this replica more memory" : "Start a replica of a build in which it succeeds")
             + $". If there is none, or to discard the command, run `raftkv objects skip {_keys.Name} {position}`.",
             thrown);
-        Roster.RecordsFirst |= position.Revision <= _outcomes.Settled;
+        Roster.RecordsFirst |= position.Revision <= _outcomes.RecordedRevision;
         _stall.Begin(entry.Source, index, fault);
     }
 }

@@ -17,14 +17,14 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     private const int MemoryRetryTicks = 30;
 
     // How long a query waits for the state's lock on the caller's thread before it is queued.
-    private static readonly TimeSpan CallerPatience = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan CallerLockTimeout = TimeSpan.FromMilliseconds(1);
 
     private readonly ObjectHost _host;
     private readonly ObjectHub _hub;
     private readonly ObjectKeys _keys;
     private readonly ObjectCodec<TState> _codec;
     private readonly ObjectReader _reader;
-    private readonly BackgroundJob _withdrawing;
+    private readonly BackgroundJob _withdrawJob;
     private readonly string _name;
     private readonly Action _step;
     private readonly Lock _lock = new();
@@ -34,16 +34,16 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     private volatile TaskCompletionSource _change;
     private bool _isOpen;
     private bool _isRunning;
-    private bool _isDue;
+    private bool _hasWork;
     private bool _isSending;
-    private volatile RaftKvException? _closedBy;
+    private volatile RaftKvException? _closeReason;
     private volatile RaftKvException? _fault;
 
     // The store's restart count at the fault. A state transfer replaces the store and may remove the cause, so it clears the fault.
-    private long _faultedAt;
+    private long _restartsAtFault;
 
     // The store's position at the last load attempt, used to decide whether a retry can succeed.
-    private (long Revision, (long, long, long) Landmark, long Tick) _tried;
+    private (long Revision, (long, long, long) Landmark, long Tick) _lastLoadAttempt;
     private long _checkedTick;
     private volatile SnapshotHeader? _storedHeader;
 
@@ -57,8 +57,8 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     {
         (_hub, _host, _keys, _codec, _name, _step) = (hub, hub.Host, keys, codec, keys.Name, Step);
         _reader = new ObjectReader(_host.Reader, keys);
-        _change = new TaskCompletionSource(_host.Waiting);
-        _withdrawing = new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
+        _change = new TaskCompletionSource(_host.WaiterOptions);
+        _withdrawJob = new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
         Replica = new ObjectReplica<TState>(hub, keys, codec, Wake);
         hub.Add(this);
         _ = StartAsync();
@@ -66,7 +66,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     public string Name => _name;
 
-    public long Id => Replica.Roster.Replica;
+    public long Id => Replica.Roster.ReplicaId;
 
     public int? LatestVersion => Fault is null || Replica.IsStalled ? Replica.Roster.LatestVersion : null;
 
@@ -75,7 +75,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     public ObjectReplica<TState> Replica { get; }
 
     /// <inheritdoc cref="ReplicatedObject{TState}.Fault"/>
-    public RaftKvException? Fault => Volatile.Read(ref _faultedAt) == _host.Signal.Restarts ? _fault : null;
+    public RaftKvException? Fault => Volatile.Read(ref _restartsAtFault) == _host.Signal.Restarts ? _fault : null;
 
     /// <summary>Completes when the state may have changed, or the replica has stopped.</summary>
     public Task NextChange => _change.Task;
@@ -85,11 +85,11 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     /// </summary>
     public void Query(ObjectCall<TState> query)
     {
-        bool isServing = _closedBy is null && _fault is null && _host.Node.Status is { StopReason: null, IsRebuilding: false };
-        if (query.Revision == 0 && isServing && Replica.TryQuery(query, CallerPatience))
+        bool isServing = _closeReason is null && _fault is null && _host.Node.Status is { StopReason: null, IsRebuilding: false };
+        if (query.Revision == 0 && isServing && Replica.TryQuery(query, CallerLockTimeout))
             return;
-        if (query.Since == 0)
-            query.Since = _host.Node.Time.GetTimestamp();
+        if (query.StartedAt == 0)
+            query.StartedAt = _host.Node.Time.GetTimestamp();
         Enqueue(query);
     }
 
@@ -102,22 +102,22 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         // The function must not capture this replica, or it would keep the state in memory.
         (ObjectHub hub, ObjectKeys keys, ObjectCodec<TState> codec) = (_hub, _keys, _codec);
         if (leavesCommands)
-            hub.NoteDisposed(_name, token => SnapshotBeforeStopAsync(hub.Host, keys, () => new ObjectRunner<TState>(hub, keys, codec), token));
+            hub.OnDisposed(_name, token => SnapshotBeforeStopAsync(hub.Host, keys, () => new ObjectRunner<TState>(hub, keys, codec), token));
     }
 
     // Runs on the timer's thread, so that calls time out even while an Apply hangs.
     public void Tick(long tick)
     {
         Volatile.Write(ref _tick, tick);
-        if (tick < Volatile.Read(ref _parkedUntil) && !Sender.HasCalls && !Replica.Roster.IsInDoubt)
+        if (tick < Volatile.Read(ref _parkedUntil) && !Sender.HasCalls && !Replica.Roster.NeedsProbe)
             return;
-        Replica.WatchCommand();
-        Sender.Expire(Late);
-        FailQueries(null, query => _host.Node.Time.GetElapsedTime(query.Since) > _host.RequestTimeout);
+        Replica.WarnIfCommandHangs();
+        Sender.Expire(TimeoutError);
+        FailQueries(null, query => _host.Node.Time.GetElapsedTime(query.StartedAt) > _host.RequestTimeout);
         Wake();
     }
 
-    public Task SnapshotBeforeStopAsync(CancellationToken cancellationToken) => _closedBy is null && Fault is null && Replica.MaySnapshot
+    public Task SnapshotBeforeStopAsync(CancellationToken cancellationToken) => _closeReason is null && Fault is null && Replica.MaySnapshot
         ? SnapshotBeforeStopAsync(_host, _keys, () => this, cancellationToken)
         : Task.CompletedTask;
 
@@ -127,11 +127,11 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     public Task<StateBytes> ReadJsonAsync(CancellationToken cancellationToken)
     {
-        ObjectCall<TState, StateBytes> call = new(null, (_, state) => StateBytes.Write(json => _codec.WriteJson(state, json)), _host.Waiting)
+        ObjectCall<TState, StateBytes> call = new(null, (_, state) => StateBytes.Write(json => _codec.WriteJson(state, json)), _host.WaiterOptions)
         {
             Revision = Math.Max(1, _host.Signal.Revision),
         };
-        call.Observe(cancellationToken);
+        call.RegisterCancellation(cancellationToken);
         Query(call);
         return call.Task;
     }
@@ -142,7 +142,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         try
         {
             if (host.Node is { Leader: not null, Status.StopReason: null } && new ObjectReader(host.Reader, keys).HasCommandsToReplay())
-                await open().Replica.Snapshots.CoverCommandsAsync(token).InPlace();
+                await open().Replica.Snapshots.SnapshotAllCommandsAsync(token).InPlace();
         }
         catch (Exception failure)
         {
@@ -155,7 +155,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     {
         lock (_lock)
             _queries.Add(query);
-        if (_closedBy is { } reason)
+        if (_closeReason is { } reason)
             FailQueries(reason, static _ => true);
         Wake();
     }
@@ -165,7 +165,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         BackgroundTrace.Suppress();
         try
         {
-            await _host.UntilOpenAsync().InPlace();
+            await _host.WaitUntilOpenAsync().InPlace();
             lock (_lock)
                 _isOpen = true;
             Wake();
@@ -178,14 +178,14 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     public void Wake()
     {
-        if (_host.Signal.ClosedBy is { } closedBy)
-            CloseWithStore(closedBy);
+        if (_host.Signal.CloseReason is { } closeReason)
+            CloseWithStore(closeReason);
         lock (_lock)
         {
-            _isDue = true;
-            if (_isRunning || !_isOpen || _closedBy is not null)
+            _hasWork = true;
+            if (_isRunning || !_isOpen || _closeReason is not null)
                 return;
-            (_isRunning, _isDue) = (true, false);
+            (_isRunning, _hasWork) = (true, false);
         }
         _host.Node.ContinueRead(_step);
     }
@@ -200,7 +200,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
                 Replica.SkipTo(_hub.Unpark(this));
             if (Fault is { } fault && !IsRetryDue(fault))
                 FailQueries(fault, static _ => true);
-            else if (_closedBy is null)
+            else if (_closeReason is null)
                 isBehind = Advance();
         }
         catch (RaftKvException unreadable)
@@ -215,10 +215,10 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         lock (_lock)
         {
             _isRunning = false;
-            isBehind |= _isDue;
+            isBehind |= _hasWork;
         }
-        if (_closedBy is { } reason)
-            EndDelegated(reason);
+        if (_closeReason is { } reason)
+            FailDelegated(reason);
         if (isBehind)
             Wake();
     }
@@ -226,12 +226,12 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     private bool Advance()
     {
         _fault = Fault;
-        Volatile.Write(ref _faultedAt, _host.Signal.Restarts);
+        Volatile.Write(ref _restartsAtFault, _host.Signal.Restarts);
         if (_fault is { } fault && IsMemoryRetryDue(fault))
             Replica.Retry();
         if (!Replica.IsLoaded && !Replica.IsStalled)
         {
-            _tried = (_host.Signal.Revision, _reader.ReadLandmark(), Volatile.Read(ref _tick));
+            _lastLoadAttempt = (_host.Signal.Revision, _reader.ReadRecoveryStamp(), Volatile.Read(ref _tick));
             _storedHeader = _reader.ReadHeader();
             if (Environment.GetEnvironmentVariable(SuspendVariable)?.Split(',').Contains(_name) == true)
                 throw new NotSupportedException($"It is suspended by {SuspendVariable}. Restart without that variable to run it.");
@@ -250,14 +250,14 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
             Sender.Resume();
         _fault = null;
         if (hasChanged)
-            TellChange();
+            NotifyChange();
         Replica.Maintain();
         StartSender();
-        long served = Replica.Upgrades.HasJoined ? Replica.Applied : 0;
-        List<ObjectCall<TState>> ready = TakeQueries(query => query.Revision <= served && !Replica.IsHolding(query));
+        long servedRevision = Replica.Upgrades.HasJoined ? Replica.Applied : 0;
+        List<ObjectCall<TState>> ready = TakeQueries(query => query.Revision <= servedRevision && !Replica.MustDefer(query));
         foreach (ObjectCall<TState> query in ready)
         {
-            if (!query.IsOver && !Replica.TryQuery(query, Timeout.InfiniteTimeSpan))
+            if (!query.IsCompleted && !Replica.TryQuery(query, Timeout.InfiniteTimeSpan))
                 Enqueue(query);
         }
         ParkIfIdle(isBusy: hasChanged || ready.Count > 0);
@@ -277,7 +277,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
             _isSending = false;
             Sender.Pause();
         }
-        if (_closedBy is { } reason)
+        if (_closeReason is { } reason)
             Sender.Stop(reason);
     }
 
@@ -291,11 +291,11 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         long idleTicks = (long)Math.Min(Replica.IdleFor.TotalSeconds, int.MaxValue);
         lock (_lock)
         {
-            if (idleTicks < IdleTicksMin || _queries.Count > 0 || _isDue)
+            if (idleTicks < IdleTicksMin || _queries.Count > 0 || _hasWork)
                 return;
         }
         Volatile.Write(ref _parkedUntil, tick + idleTicks);
-        _hub.Park(this, Replica.Applied, Replica.LoadedAt);
+        _hub.Park(this, Replica.Applied, Replica.RestartsAtLoad);
     }
 
     // A snapshot, a skipped command, repaired keys or freed memory can resolve a fault. Checks for that at most once a second.
@@ -305,27 +305,28 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         if (Interlocked.Exchange(ref _checkedTick, tick) == tick)
             return false;
         return Replica.IsStalled || IsMemoryRetryDue(fault)
-            || (_tried.Revision != _host.Signal.Revision
-                && (fault.InnerException is InvalidDataException { InnerException: null } || _tried.Landmark != _reader.ReadLandmark()));
+            || (_lastLoadAttempt.Revision != _host.Signal.Revision
+                && (fault.InnerException is InvalidDataException { InnerException: null }
+                    || _lastLoadAttempt.Landmark != _reader.ReadRecoveryStamp()));
     }
 
     private bool IsMemoryRetryDue(RaftKvException fault) =>
-        fault.GetBaseException() is OutOfMemoryException && Volatile.Read(ref _tick) - _tried.Tick >= MemoryRetryTicks;
+        fault.GetBaseException() is OutOfMemoryException && Volatile.Read(ref _tick) - _lastLoadAttempt.Tick >= MemoryRetryTicks;
 
     private void Halt(Exception cause)
     {
         string message = $"The object '{_name}' has stopped on this replica; the store still runs. {cause.Message}";
-        bool isNews = _fault?.Message != message;
-        ObjectFaults.Add(cause, () => Fault is not null && _closedBy is null);
+        bool isNewFault = _fault?.Message != message;
+        ObjectFaults.Add(cause, () => Fault is not null && _closeReason is null);
         RaftKvException fault = _fault = new RaftKvException(message, WriteOutcome.NotApplied, null, cause) { Error = RaftKvError.Faulted };
         _isSending = false;
         Replica.Unload();
-        End(fault);
-        EndDelegated(fault);
+        FailPendingCalls(fault);
+        FailDelegated(fault);
         // A stalled replica keeps its declaration. The declaration requests a snapshot, and blocks further commands that the replica cannot read.
-        if (!Replica.IsStalled && _withdrawing.IsReady)
-            _withdrawing.Start(Replica.Roster.WithdrawAsync);
-        if (isNews)
+        if (!Replica.IsStalled && _withdrawJob.IsReady)
+            _withdrawJob.Start(Replica.Roster.WithdrawAsync);
+        if (isNewFault)
             ObjectLog.Stopped(_host.Logger, message, cause);
     }
 
@@ -334,53 +335,54 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     private bool Close(RaftKvException reason)
     {
-        if (Interlocked.CompareExchange(ref _closedBy, reason, null) is not null)
+        if (Interlocked.CompareExchange(ref _closeReason, reason, null) is not null)
             return false;
         _hub.Remove(this);
-        End(reason);
-        EndDelegated(reason);
+        FailPendingCalls(reason);
+        FailDelegated(reason);
         return true;
     }
 
-    private void EndDelegated(RaftKvException reason) => Replica.Snapshots.EndDelegated(CommandSender<TState>.Copy(reason, WriteOutcome.Unknown));
+    private void FailDelegated(RaftKvException reason) =>
+        Replica.Snapshots.CompleteDelegated(CommandSender<TState>.CopyError(reason, WriteOutcome.Unknown));
 
-    private void End(RaftKvException reason)
+    private void FailPendingCalls(RaftKvException reason)
     {
         Sender.Stop(reason);
         FailQueries(reason, static _ => true);
-        TellChange();
+        NotifyChange();
     }
 
-    private RaftKvException Late() => _host.Node.Status.StopReason is { } notOpen
-        ? CommandSender<TState>.Copy(notOpen, WriteOutcome.NotApplied)
+    private RaftKvException TimeoutError() => _host.Node.Status.StopReason is { } notOpen
+        ? CommandSender<TState>.CopyError(notOpen, WriteOutcome.NotApplied)
         : new RaftKvException($"The deadline passed while the object '{_name}' waited for a leader or for earlier commands.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Timeout,
         };
 
-    private void FailQueries(RaftKvException? reason, Predicate<ObjectCall<TState>> which)
+    private void FailQueries(RaftKvException? reason, Predicate<ObjectCall<TState>> predicate)
     {
-        foreach (ObjectCall<TState> query in TakeQueries(which))
-            query.End(reason is null ? Late() : CommandSender<TState>.Copy(reason, WriteOutcome.NotApplied));
+        foreach (ObjectCall<TState> query in TakeQueries(predicate))
+            query.CompleteWith(reason is null ? TimeoutError() : CommandSender<TState>.CopyError(reason, WriteOutcome.NotApplied));
     }
 
-    private List<ObjectCall<TState>> TakeQueries(Predicate<ObjectCall<TState>> which)
+    private List<ObjectCall<TState>> TakeQueries(Predicate<ObjectCall<TState>> predicate)
     {
         List<ObjectCall<TState>> taken = [];
         lock (_lock)
         {
-            int kept = 0;
+            int keptCount = 0;
             for (int i = 0; i < _queries.Count; i++)
             {
-                if (which(_queries[i]))
+                if (predicate(_queries[i]))
                     taken.Add(_queries[i]);
                 else
-                    _queries[kept++] = _queries[i];
+                    _queries[keptCount++] = _queries[i];
             }
-            _queries.RemoveRange(kept, _queries.Count - kept);
+            _queries.RemoveRange(keptCount, _queries.Count - keptCount);
         }
         return taken;
     }
 
-    private void TellChange() => Interlocked.Exchange(ref _change, new TaskCompletionSource(_host.Waiting)).SetResult();
+    private void NotifyChange() => Interlocked.Exchange(ref _change, new TaskCompletionSource(_host.WaiterOptions)).SetResult();
 }

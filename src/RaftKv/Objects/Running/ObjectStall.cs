@@ -8,7 +8,7 @@ internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoste
 {
     // Calls wait this long even if no other replica runs, because one may be starting, or its snapshot may be in flight. After that the replica
     // reports a fault, and still waits for the snapshot.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan FaultDelay = TimeSpan.FromSeconds(3);
 
     private readonly ObjectReader _reader = new(host.Reader, keys);
     private volatile Stall? _stall;
@@ -42,7 +42,7 @@ internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoste
             return false;
         }
         roster.Refresh();
-        return host.Node.Time.GetElapsedTime(stall.Since) < Patience ? true : throw stall.Fault;
+        return host.Node.Time.GetElapsedTime(stall.Since) < FaultDelay ? true : throw stall.Fault;
     }
 
     private sealed record Stall(ReadOnlyMemory<byte> Key, CommandPosition Position, Exception Fault, long Since);

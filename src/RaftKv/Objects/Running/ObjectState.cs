@@ -5,8 +5,8 @@ namespace RaftKv.Objects;
 /// thread-safe.
 /// </summary>
 /// <param name="codec">Writes and reads the state and its commands.</param>
-/// <param name="diverged">Called when replaying the same commands produces a different state.</param>
-internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action diverged)
+/// <param name="onDiverged">Called when replaying the same commands produces a different state.</param>
+internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action onDiverged)
     where TState : class, new()
 {
     // The determinism check applies every command twice. It is skipped above this count, because it would slow down a busy object.
@@ -16,9 +16,9 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     private const int SmallBytesMax = 8 * 1024 * 1024;
 
     // The commands and migrations applied since _base. A nonzero version marks a migration.
-    private readonly List<(ReadOnlyMemory<byte> Command, int Version)> _since = [];
+    private readonly List<(ReadOnlyMemory<byte> Command, int Version)> _stepsSinceBase = [];
     private StateBytes? _base;
-    private bool _isBaseOwn;
+    private bool _isBaseFromThisBuild;
     private bool _hasFailedRebase;
     private TState? _value;
 
@@ -28,16 +28,16 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     public int Version => (Value as IVersionedState)?.Version ?? 0;
 
     /// <summary>The paths of stored values that only a later build knows.</summary>
-    public SortedSet<string> Dropped { get; } = new(StringComparer.Ordinal);
+    public SortedSet<string> DroppedPaths { get; } = new(StringComparer.Ordinal);
 
     /// <summary>The total size of the commands that a pending rebuild replays, or 0 if no rebuild is pending.</summary>
-    public long RebuildBytes => _value is null ? _since.Sum(static step => (long)step.Command.Length) : 0;
+    public long RebuildBytes => _value is null ? _stepsSinceBase.Sum(static step => (long)step.Command.Length) : 0;
 
     /// <summary>Frees the memory of a state that is about to be loaded again.</summary>
     public void Release()
     {
         (_value, _base) = (null, null);
-        _since.Clear();
+        _stepsSinceBase.Clear();
     }
 
     /// <param name="bytes">The serialized state, or null for a new state.</param>
@@ -45,8 +45,8 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     public void Load(StateBytes? bytes)
     {
         Release();
-        Dropped.Clear();
-        (_base, _isBaseOwn) = (bytes, false);
+        DroppedPaths.Clear();
+        (_base, _isBaseFromThisBuild) = (bytes, false);
         _value = ReadBase();
     }
 
@@ -54,9 +54,9 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     /// <param name="step">The serialized command, or the target version of a migration.</param>
     /// <param name="command">A copy of the command that has never been applied; null for a migration.</param>
     /// <param name="call">The command's call, which receives the result. Null if no caller waits on this replica.</param>
-    /// <param name="isRehearsal">Whether the effect is discarded.</param>
+    /// <param name="isDryRun">Whether the effect is discarded.</param>
     /// <returns>The exception that the step threw, or null if it succeeded.</returns>
-    public Exception? Apply((ReadOnlyMemory<byte> Command, int Version) step, ICommand<TState>? command, ObjectCall<TState>? call, bool isRehearsal)
+    public Exception? Apply((ReadOnlyMemory<byte> Command, int Version) step, ICommand<TState>? command, ObjectCall<TState>? call, bool isDryRun)
     {
         TState state = Value;
         try
@@ -74,9 +74,9 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         {
             return thrown;
         }
-        if (!isRehearsal)
+        if (!isDryRun)
         {
-            _since.Add(step);
+            _stepsSinceBase.Add(step);
             _value = state;
         }
         return null;
@@ -86,31 +86,31 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     /// Serializes the state, and replaces it with a copy that is deserialized from those bytes. Every replica then has exactly the state that loading
     /// the snapshot would give, including the order within dictionaries.
     /// </summary>
-    /// <param name="replays">Whether to check determinism by replaying the commands since the last rebase on a second copy.</param>
+    /// <param name="checksDeterminism">Whether to check determinism by replaying the commands since the last rebase on a second copy.</param>
     /// <param name="failure">Why the state could not be round-tripped. The state is unchanged in that case.</param>
     /// <returns>The bytes, and a function that compares another state with this one; null on failure.</returns>
-    public (StateBytes Bytes, Func<TState, StateDifference?> Compare)? TryRebase(bool replays, out Exception? failure)
+    public (StateBytes Bytes, Func<TState, StateDifference?> Compare)? TryRebase(bool checksDeterminism, out Exception? failure)
     {
         _ = Value;
         try
         {
             (StateBytes bytes, Func<TState, StateDifference?> compare) = Capture();
             bool isSmall = bytes.Length <= SmallBytesMax;
-            if (replays && isSmall && _since.Count <= ReplayCheckCommandsMax && Replay() is (var replayed, IsComplete: true)
+            if (checksDeterminism && isSmall && _stepsSinceBase.Count <= ReplayCheckCommandsMax && Replay() is (var replayed, IsComplete: true)
                 && compare(replayed) is not null && !codec.WriteState(replayed).Hash.Span.SequenceEqual(bytes.Hash.Span))
             {
                 // Continue with the replayed state. It is the correct one if a query mutated the live state.
                 _value = replayed;
                 (bytes, compare) = Capture();
-                diverged();
+                onDiverged();
             }
             if (!isSmall && !_hasFailedRebase)
                 _value = null;
             TState copy = codec.ReadState(bytes, dropped: null);
             if (compare(copy) is { } loss)
                 throw new InvalidDataException(loss.Advice);
-            _since.Clear();
-            (_value, _base, _isBaseOwn, _hasFailedRebase, failure) = (copy, bytes, true, false, null);
+            _stepsSinceBase.Clear();
+            (_value, _base, _isBaseFromThisBuild, _hasFailedRebase, failure) = (copy, bytes, true, false, null);
             return (bytes, compare);
         }
         catch (Exception thrown)
@@ -134,13 +134,13 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     private (StateBytes Bytes, Func<TState, StateDifference?> Compare) Capture()
     {
         StateBytes bytes = codec.WriteState(Value);
-        return (bytes, codec.Remember(Value, bytes));
+        return (bytes, codec.CreateComparer(Value, bytes));
     }
 
     private (TState State, bool IsComplete) Replay()
     {
         (TState state, bool isComplete) = (ReadBase(), true);
-        foreach ((ReadOnlyMemory<byte> bytes, int version) in _since)
+        foreach ((ReadOnlyMemory<byte> bytes, int version) in _stepsSinceBase)
         {
             ICommand<TState>? command = version == 0 ? ReadCommand(bytes) : null;
             try
@@ -153,7 +153,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
             {
                 // The command did not throw the first time, so it is not deterministic. Continue, because restarting without each such command would
                 // take quadratic time.
-                diverged();
+                onDiverged();
                 isComplete = false;
             }
         }
@@ -164,7 +164,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     {
         try
         {
-            return _base is null ? new TState() : codec.ReadState(_base, _isBaseOwn ? null : Dropped);
+            return _base is null ? new TState() : codec.ReadState(_base, _isBaseFromThisBuild ? null : DroppedPaths);
         }
         catch (Exception thrown) when (thrown is not OutOfMemoryException)
         {
@@ -177,7 +177,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     {
         try
         {
-            return codec.ReadCommand(bytes, isOwn: false);
+            return codec.ReadCommand(bytes, isFromThisBuild: false);
         }
         catch (Exception thrown) when (thrown is not OutOfMemoryException)
         {

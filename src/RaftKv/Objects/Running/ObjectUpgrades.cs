@@ -10,14 +10,14 @@ namespace RaftKv.Objects;
 internal sealed class ObjectUpgrades<TState>(
     ObjectHost host, string name, ReplicaRoster roster, CommandSender<TState> sender, int targetVersion, Action wake)
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    private readonly BackgroundJob _declaring = new(host, name, "declare what this replica knows", Pause, wake);
-    private readonly BackgroundJob _migrating = new(host, name, "migrate its state", Pause);
-    private readonly BackgroundJob _verifying = new(host, name, "delete the declarations of ended replicas", Pause);
+    private readonly BackgroundJob _declareJob = new(host, name, "declare what this replica knows", RetryDelay, wake);
+    private readonly BackgroundJob _migrateJob = new(host, name, "migrate its state", RetryDelay);
+    private readonly BackgroundJob _verifyJob = new(host, name, "delete the declarations of ended replicas", RetryDelay);
     private volatile bool _hasTriedToDeclare;
     private volatile bool _hasTriedToMigrate;
-    private bool? _isRehearsed;
+    private bool? _dryRunSucceeded;
     private bool _isConfirmed;
 
     /// <summary>
@@ -26,28 +26,28 @@ internal sealed class ObjectUpgrades<TState>(
     /// <remarks>After a stall, they wait again until the declaration is updated, because it stops older builds from storing snapshots.</remarks>
     public bool HasJoined
     {
-        get => field && _isConfirmed && (roster.Current.Own is not { StalledAt: > 0 } || host.Proposer.RefusesPuts);
+        get => field && _isConfirmed && (roster.Current.Local is not { StalledAt: > 0 } || host.Proposer.RefusesPuts);
         private set;
     }
 
     public bool HasWork { get; private set; } = true;
 
     /// <summary>Called when a migration in the log has thrown. The migration is not retried until a restart.</summary>
-    public void NoteFailedMigration() => _isRehearsed = false;
+    public void OnMigrationFailed() => _dryRunSucceeded = false;
 
     /// <summary>Keeps the declarations up to date. A stalled replica does this too.</summary>
     public void Declare()
     {
-        if (!roster.IsDeclared && _declaring.IsReady)
-            _declaring.Start(DeclareAsync);
-        if (roster.IsInDoubt && _verifying.IsReady && !_migrating.IsRunning)
-            _verifying.Start(roster.VerifyAsync);
+        if (!roster.IsDeclared && _declareJob.IsReady)
+            _declareJob.Start(DeclareAsync);
+        if (roster.NeedsProbe && _verifyJob.IsReady && !_migrateJob.IsRunning)
+            _verifyJob.Start(roster.VerifyAsync);
     }
 
     /// <param name="version">The version of the state.</param>
-    /// <param name="rehearse">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
+    /// <param name="dryRun">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
     /// <param name="isConfirmed">Whether the <see cref="ReplayConfirmation"/> lets the replica proceed.</param>
-    public void Maintain(int version, Func<int, bool> rehearse, bool isConfirmed)
+    public void Maintain(int version, Func<int, bool> dryRun, bool isConfirmed)
     {
         _isConfirmed = isConfirmed;
         if (!isConfirmed)
@@ -59,15 +59,15 @@ internal sealed class ObjectUpgrades<TState>(
         // Read the flags first. If an attempt has finished, its effects are then visible to the reads below.
         (bool hasTriedToDeclare, bool hasTriedToMigrate) = (_hasTriedToDeclare, _hasTriedToMigrate);
         bool isDeclared = roster.IsDeclared;
-        bool isMigrationDue = version < targetVersion && _isRehearsed != false;
+        bool isMigrationDue = version < targetVersion && _dryRunSucceeded != false;
         bool mayMigrate = isMigrationDue && isDeclared && hasTriedToDeclare && roster.FindRefusal(roster.Current, targetVersion) is null
-            && (_isRehearsed ??= rehearse(targetVersion));
-        if (mayMigrate && _migrating.IsReady)
-            _migrating.Start(MigrateAsync);
+            && (_dryRunSucceeded ??= dryRun(targetVersion));
+        if (mayMigrate && _migrateJob.IsReady)
+            _migrateJob.Start(MigrateAsync);
         Declare();
         if (hasTriedToDeclare && (!mayMigrate || hasTriedToMigrate))
             HasJoined = true;
-        HasWork = !HasJoined || !isDeclared || isMigrationDue || roster.IsInDoubt;
+        HasWork = !HasJoined || !isDeclared || isMigrationDue || roster.NeedsProbe;
     }
 
     private async Task DeclareAsync()
@@ -88,7 +88,7 @@ internal sealed class ObjectUpgrades<TState>(
     {
         try
         {
-            if (!(await roster.VerifyAsync().InPlace()).Values.Any(answer => answer is null || answer.LatestVersion < targetVersion))
+            if (!(await roster.VerifyAsync().InPlace()).Values.Any(response => response is null || response.LatestVersion < targetVersion))
                 await sender.MigrateAsync(targetVersion).InPlace();
         }
         finally

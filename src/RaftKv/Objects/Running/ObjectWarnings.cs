@@ -19,7 +19,7 @@ internal sealed class ObjectWarnings(ILogger logger, string name)
     private readonly string?[] _texts = new string?[(int)WarningKind.Space + 1];
 
     /// <summary>The most urgent warning; null if there is none.</summary>
-    public string? First => Array.Find(_texts, static text => text is not null);
+    public string? MostUrgent => Array.Find(_texts, static text => text is not null);
 
     /// <summary>Whether a warning reports that this replica can store no snapshot.</summary>
     public bool BlocksSnapshots => Has(WarningKind.Serialization) || Has(WarningKind.Dropped) || Has(WarningKind.Space);
@@ -39,7 +39,7 @@ internal sealed class ObjectWarnings(ILogger logger, string name)
             ObjectLog.Warned(logger, text, cause);
     }
 
-    public void Diverge(string finding) => Set(
+    public void ReportDivergence(string finding) => Set(
         WarningKind.Divergence,
         $"The object '{name}' is not deterministic: {finding}. An Apply must not use the clock, random numbers or anything else beside its command "
         + "and the state, and a query must not change the state. Change what a command does only with a new state version (IVersionedState).");

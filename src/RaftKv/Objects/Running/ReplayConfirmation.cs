@@ -10,14 +10,14 @@ internal sealed class ReplayConfirmation(ObjectHost host, ReplicaRoster roster)
     private const double BytesPerSecondMin = 1_000_000;
 
     // How long to wait for a small snapshot while there is a leader. The other replicas may have crashed, or may be unable to store one.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
 
     private bool _hasBegun;
     private bool _isDone;
-    private long _since;
+    private long _waitStartedAt;
 
     /// <summary>The revision that a snapshot must include to confirm the replay, or 0 if the replica waits for none.</summary>
-    public long Awaited { get; private set; }
+    public long AwaitedRevision { get; private set; }
 
     /// <summary>Whether a difference from that snapshot proves a changed command. A build with fewer properties differs anyway.</summary>
     public bool ExpectsEqualState { get; private set; }
@@ -32,21 +32,21 @@ internal sealed class ReplayConfirmation(ObjectHost host, ReplicaRoster roster)
         if (_isDone)
             return true;
         // The replay ends at this replica's declaration. Until the replica has seen that, its member may still be catching up.
-        if (!_hasBegun && roster is { HasDeclared: true, Current.Own: { } own } && applied >= own.StoredAt)
+        if (!_hasBegun && roster is { HasDeclared: true, Current.Local: { } declaration } && applied >= declaration.StoredAt)
         {
-            (_hasBegun, _since) = (true, host.Node.Time.GetTimestamp());
-            Awaited = snapshot < own.StoredAt && !roster.ProtectsProperties ? lastCommand : 0;
-            ExpectsEqualState = !roster.Current.Others.Any(static other => other.LacksMember);
+            (_hasBegun, _waitStartedAt) = (true, host.Node.Time.GetTimestamp());
+            AwaitedRevision = snapshot < declaration.StoredAt && !roster.ProtectsProperties ? lastCommand : 0;
+            ExpectsEqualState = !roster.Current.Others.Any(static other => other.LacksProperty);
         }
         if (host.Node.Leader is null)
-            _since = host.Node.Time.GetTimestamp();
-        if (Awaited <= snapshot || stateBytes is null || !roster.FindRunning().Any()
-            || host.Node.Time.GetElapsedTime(_since) >= Patience + TimeSpan.FromSeconds(stateBytes.Value / BytesPerSecondMin))
+            _waitStartedAt = host.Node.Time.GetTimestamp();
+        if (AwaitedRevision <= snapshot || stateBytes is null || !roster.FindRunning().Any()
+            || host.Node.Time.GetElapsedTime(_waitStartedAt) >= SnapshotTimeout + TimeSpan.FromSeconds(stateBytes.Value / BytesPerSecondMin))
         {
-            (Awaited, ExpectsEqualState) = (0, false);
+            (AwaitedRevision, ExpectsEqualState) = (0, false);
         }
-        roster.StalledAt = Awaited;
-        _isDone = _hasBegun && Awaited == 0 && roster.IsDeclared;
+        roster.StalledAt = AwaitedRevision;
+        _isDone = _hasBegun && AwaitedRevision == 0 && roster.IsDeclared;
         // A store that rejects writes cannot confirm anything, and must stay readable.
         return _isDone || roster.IsRejected || host.Proposer.RefusesPuts;
     }

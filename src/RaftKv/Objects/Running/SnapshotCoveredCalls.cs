@@ -4,7 +4,7 @@ namespace RaftKv.Objects;
 internal static class SnapshotCoveredCalls
 {
     /// <summary>The error for a command that is recorded as failed, although it did not throw here.</summary>
-    public static RaftKvException Overruled(CommandPosition position) => new(
+    public static RaftKvException RecordedAsFailedError(CommandPosition position) => new(
         $"The command at {position} has no effect, because it threw on another replica or an operator skipped it. If this build fixes the command, "
         + "send it again when all replicas run this build.",
         WriteOutcome.NotApplied);
@@ -13,20 +13,20 @@ internal static class SnapshotCoveredCalls
     /// <param name="keys">The object's keys.</param>
     /// <param name="sender">Holds the pending calls.</param>
     /// <param name="loaded">The snapshot and the records that the replica has loaded.</param>
-    public static void End<TState>(ObjectHost host, ObjectKeys keys, CommandSender<TState> sender, ObjectChanges loaded)
+    public static void Complete<TState>(ObjectHost host, ObjectKeys keys, CommandSender<TState> sender, ObjectChanges loaded)
     {
         // Only up to the settled revision does a missing failure record prove success. Calls for later entries time out with an unknown outcome.
-        long last = Math.Min(loaded.Header?.Revision ?? 0, loaded.Settled ?? 0);
-        foreach ((long id, ReadOnlyMemory<byte> key) in last > 0 ? sender.ListSent() : [])
+        long lastRevision = Math.Min(loaded.Header?.Revision ?? 0, loaded.RecordedRevision ?? 0);
+        foreach ((long id, ReadOnlyMemory<byte> key) in lastRevision > 0 ? sender.ListSent() : [])
         {
             // Failure records are deleted after their entries. If the entry still exists, the loaded records for it are complete.
-            if (host.Reader.Get(key.Span) is not { } entry || entry.ModRevision > last)
+            if (host.Reader.Get(key.Span) is not { } entry || entry.ModRevision > lastRevision)
                 continue;
             foreach ((int index, ObjectCall<TState> call) in (sender.Take(id) ?? []).Index())
             {
                 CommandPosition position = new(entry.ModRevision, index);
                 bool hasFailed = loaded.Failures.Contains(position);
-                call.End(hasFailed ? call.Failure ?? Overruled(position) : call.HasResult ? ResultLost(keys.Name) : null);
+                call.CompleteWith(hasFailed ? call.Failure ?? RecordedAsFailedError(position) : call.HasResult ? ResultLost(keys.Name) : null);
             }
         }
     }

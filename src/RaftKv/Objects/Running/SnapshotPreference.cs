@@ -7,10 +7,10 @@ namespace RaftKv.Objects;
 internal sealed class SnapshotPreference(ObjectHost host, ReplicaRoster roster)
 {
     // How long to wait for the preferred replica. It is shorter than the patience of a stalled replica, which waits for the same snapshot.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
 
-    private volatile TaskCompletionSource _stored = new();
-    private long _snapshot;
+    private volatile TaskCompletionSource _snapshotStored = new();
+    private long _snapshotRevision;
     private long _lastOwnCommand;
     private long _lastEntryId;
 
@@ -19,37 +19,38 @@ internal sealed class SnapshotPreference(ObjectHost host, ReplicaRoster roster)
 
     /// <summary>Whether another running replica should store the snapshot.</summary>
     public bool PrefersOther => FindCandidates().Any(
-        other => other.HasSent(Volatile.Read(ref _lastEntryId)) || other.StoredAt < (roster.Current.Own?.StoredAt ?? long.MaxValue));
+        other => other.HasSent(Volatile.Read(ref _lastEntryId)) || other.StoredAt < (roster.Current.Local?.StoredAt ?? long.MaxValue));
 
-    public void NoteCommands(long revision, long entryId)
+    public void OnCommands(long revision, long entryId)
     {
         Volatile.Write(ref _lastEntryId, entryId);
-        if (roster.Current.Own?.HasSent(entryId) == true)
+        if (roster.Current.Local?.HasSent(entryId) == true)
             Volatile.Write(ref _lastOwnCommand, revision);
     }
 
     /// <summary>Called when the replica's state agrees with the snapshot at a revision.</summary>
-    public void NoteSnapshot(long revision)
+    public void OnSnapshot(long revision)
     {
-        if (Interlocked.Exchange(ref _snapshot, revision) != revision)
-            Interlocked.Exchange(ref _stored, new TaskCompletionSource()).SetResult();
+        if (Interlocked.Exchange(ref _snapshotRevision, revision) != revision)
+            Interlocked.Exchange(ref _snapshotStored, new TaskCompletionSource()).SetResult();
     }
 
     /// <summary>Waits for a snapshot that includes a revision. Returns false if none is stored in time.</summary>
     public async Task<bool> WaitForSnapshotAsync(long revision, CancellationToken cancellationToken)
     {
-        Task late = Task.WhenAny(Task.Delay(Patience, host.Node.Time, CancellationToken.None), host.Node.Stopped);
-        for (Task stored = _stored.Task; Volatile.Read(ref _snapshot) < revision; stored = _stored.Task)
+        Task timeout = Task.WhenAny(Task.Delay(WaitTimeout, host.Node.Time, CancellationToken.None), host.Node.Stopped);
+        for (Task stored = _snapshotStored.Task; Volatile.Read(ref _snapshotRevision) < revision; stored = _snapshotStored.Task)
         {
-            if (await Task.WhenAny(stored, late).WaitAsync(cancellationToken).InPlace() == late)
+            if (await Task.WhenAny(stored, timeout).WaitAsync(cancellationToken).InPlace() == timeout)
                 return false;
         }
         return true;
     }
 
     // Between builds with different properties, the properties decide. A replica that is stalled at a command that throws needs a snapshot at once.
-    private IEnumerable<Declaration> FindCandidates() => Volatile.Read(ref _lastOwnCommand) > Volatile.Read(ref _snapshot)
-        || roster.FindBetterInformed() is not null || roster.Current.Others.Any(static one => one.Declared is { StalledAt: > 0, RecordsFirst: true })
+    private IEnumerable<ReplicaDeclaration> FindCandidates() => Volatile.Read(ref _lastOwnCommand) > Volatile.Read(ref _snapshotRevision)
+        || roster.FindWithExtraProperty() is not null
+        || roster.Current.Others.Any(static other => other.Declared is { StalledAt: > 0, RecordsFirst: true })
             ? []
-            : roster.FindRunning().Where(static other => !other.LacksMember).Select(static other => other.Declared);
+            : roster.FindRunning().Where(static other => !other.LacksProperty).Select(static other => other.Declared);
 }

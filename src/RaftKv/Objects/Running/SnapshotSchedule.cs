@@ -9,7 +9,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
 {
     private const long LogBytesMin = 1024 * 1024;
 
-    private const long TightLogBytesMin = 64 * 1024;
+    private const long LowSpaceLogBytesMin = 64 * 1024;
 
     // The overhead of an entry, in addition to its value.
     private const int EntryBytes = 128;
@@ -34,17 +34,17 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private long _logBytes;
     private long _stateBytes;
     private long _lastCommand;
-    private long _snapshot;
+    private long _snapshotRevision;
     private bool _isRequested;
 
     /// <summary>
     /// Whether the entries since the last checkpoint are larger than a snapshot. Taking one then at most doubles the bytes written.
     /// </summary>
-    /// <param name="roomBytes">
+    /// <param name="freeBytes">
     /// The space left in the store. The snapshot is taken earlier if the entries would use up the space that it needs.
     /// </param>
-    public bool IsLogLong(long roomBytes) =>
-        _logBytes >= Math.Min(Math.Max(LogBytesMin, _stateBytes), Math.Max(Math.Max(TightLogBytesMin, _stateBytes / 8), roomBytes - _stateBytes));
+    public bool IsLogLong(long freeBytes) =>
+        _logBytes >= Math.Min(Math.Max(LogBytesMin, _stateBytes), Math.Max(Math.Max(LowSpaceLogBytesMin, _stateBytes / 8), freeBytes - _stateBytes));
 
     /// <summary>The revision of the newest entry with commands; 0 if the loaded snapshot includes all.</summary>
     public long LastCommand => _lastCommand;
@@ -55,53 +55,53 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     /// <summary>
     /// Counts a rollback, which replays the log, toward the next snapshot. After several rollbacks, a snapshot is cheaper than more replays.
     /// </summary>
-    public void NoteRollback(long replayedBytes) => _logBytes += replayedBytes / 8;
+    public void OnRollback(long replayedBytes) => _logBytes += replayedBytes / 8;
 
     /// <summary>Called when the replica has loaded the snapshot at a revision. The revision is 0 if there is no snapshot.</summary>
     public void Reset(long revision)
     {
         // Keep the pending truncations unless the revision went back. Otherwise a replica that reloads often would never delete entries.
-        if (revision < _snapshot)
+        if (revision < _snapshotRevision)
             _snapshots.Clear();
-        (_snapshot, _logBytes, _stateBytes, _lastCommand, _isRequested) = (0, 0, 0, 0, false);
+        (_snapshotRevision, _logBytes, _stateBytes, _lastCommand, _isRequested) = (0, 0, 0, 0, false);
     }
 
-    public void NoteCommands(KeyValue entry) => (_lastCommand, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryBytes);
+    public void OnCommands(KeyValue entry) => (_lastCommand, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryBytes);
 
     // The interval doubles even if the snapshot fails, because each failed checkpoint stays in the log and is replayed at every start.
-    public void NoteCheckpoint()
+    public void OnCheckpoint()
     {
         (_logBytes, _checkpointAt, _isRequested) = (0, time.GetTimestamp(), false);
         _interval = _interval * 2 < IntervalMax ? _interval * 2 : IntervalMax;
     }
 
-    public void NoteSnapshot(SnapshotHeader header)
+    public void OnSnapshot(SnapshotHeader header)
     {
-        if (header.Revision == _snapshot)
+        if (header.Revision == _snapshotRevision)
             return;
-        (_snapshot, _stateBytes) = (header.Revision, header.Length);
+        (_snapshotRevision, _stateBytes) = (header.Revision, header.Length);
         _snapshots.Enqueue((header.Revision, time.GetTimestamp()));
     }
 
     /// <summary>Returns the time until the next snapshot is due. Zero or less means that it is due now.</summary>
-    public TimeSpan UntilSnapshot(bool leads) => _isRequested ? TimeSpan.Zero
-        : _lastCommand <= _snapshot ? TimeSpan.MaxValue
-        : TimeSpan.FromSeconds(Math.Max(_interval.TotalSeconds, _stateBytes / BytesPerSecondMax)) - Waited(_checkpointAt, leads);
+    public TimeSpan TimeUntilSnapshot(bool isLeader) => _isRequested ? TimeSpan.Zero
+        : _lastCommand <= _snapshotRevision ? TimeSpan.MaxValue
+        : TimeSpan.FromSeconds(Math.Max(_interval.TotalSeconds, _stateBytes / BytesPerSecondMax)) - Elapsed(_checkpointAt, isLeader);
 
     /// <summary>Whether entries wait to be deleted.</summary>
     public bool HasTruncations => _snapshots.Count > 0;
 
     /// <summary>Returns the revision up to which entries may be deleted now, or 0 if nothing new is due.</summary>
-    /// <param name="leads">Whether this member is the leader.</param>
+    /// <param name="isLeader">Whether this member is the leader.</param>
     /// <param name="isErasing">Whether an erasure waits for the deletion.</param>
-    public long TakeTruncation(bool leads, bool isErasing)
+    public long TakeTruncation(bool isLeader, bool isErasing)
     {
-        TimeSpan kept = isErasing && ErasureDelay < requestTimeout ? ErasureDelay : requestTimeout;
+        TimeSpan retention = isErasing && ErasureDelay < requestTimeout ? ErasureDelay : requestTimeout;
         long revision = 0;
-        while (_snapshots.TryPeek(out (long Revision, long SeenAt) oldest) && Waited(oldest.SeenAt, leads) >= kept)
+        while (_snapshots.TryPeek(out (long Revision, long SeenAt) oldest) && Elapsed(oldest.SeenAt, isLeader) >= retention)
             revision = _snapshots.Dequeue().Revision;
         return revision;
     }
 
-    private TimeSpan Waited(long since, bool leads) => time.GetElapsedTime(since) - (leads ? TimeSpan.Zero : FollowerDelay);
+    private TimeSpan Elapsed(long since, bool isLeader) => time.GetElapsedTime(since) - (isLeader ? TimeSpan.Zero : FollowerDelay);
 }

@@ -14,34 +14,36 @@ internal sealed class StateComparison(TimeProvider time)
     // A request is repeated after this time, because the replica that should write the hash or the snapshot may have stopped.
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
 
-    private (long Since, TimeSpan Wait)? _next;
+    private (long Since, TimeSpan Wait)? _nextRequest;
     private long _lastCommand;
-    private long _request;
+    private long _requestRevision;
 
-    /// <summary>This replica's hash at the last request, encoded as for <see cref="ObjectEntry.Follows"/>. Null if there is none.</summary>
+    /// <summary>
+    /// This replica's hash at the last request, encoded as for <see cref="ObjectEntry.PreviousCheckpoint"/>. Null if there is none.
+    /// </summary>
     public long? Hash { get; private set; }
 
     /// <summary>Whether another replica reported a different hash since the last checkpoint.</summary>
-    public bool Differs { get; set; }
+    public bool HasMismatch { get; set; }
 
     /// <summary>How long until a request is due; negative if it is overdue.</summary>
-    public TimeSpan UntilDue => _next is var (since, wait) ? wait - time.GetElapsedTime(since) : TimeSpan.FromDays(1);
+    public TimeSpan TimeUntilDue => _nextRequest is var (since, wait) ? wait - time.GetElapsedTime(since) : TimeSpan.FromDays(1);
 
     /// <summary>
     /// Called when the replica has loaded a snapshot. Its state then equals that of the snapshot's writer, so nothing needs comparing.
     /// </summary>
-    public void Reset() => (_next, _lastCommand, Hash, Differs) = (null, 0, null, false);
+    public void Reset() => (_nextRequest, _lastCommand, Hash, HasMismatch) = (null, 0, null, false);
 
-    public void NoteCommands(long revision) => (_lastCommand, _next) = (revision, _next ?? (time.GetTimestamp(), Interval));
+    public void OnCommands(long revision) => (_lastCommand, _nextRequest) = (revision, _nextRequest ?? (time.GetTimestamp(), Interval));
 
-    public void NoteEqual(long revision) => _next = _lastCommand > revision ? (time.GetTimestamp(), Interval) : null;
+    public void OnStatesEqual(long revision) => _nextRequest = _lastCommand > revision ? (time.GetTimestamp(), Interval) : null;
 
     /// <summary>Applies a request or another replica's hash.</summary>
     public void Apply(ObjectEntry entry, Func<StateBytes> serialize)
     {
-        if (entry.Follows == ObjectEntry.HashRequest)
+        if (entry.PreviousCheckpoint == ObjectEntry.HashRequest)
         {
-            (_request, Hash) = (entry.Source!.ModRevision, null);
+            (_requestRevision, Hash) = (entry.Source!.ModRevision, null);
             try
             {
                 Hash = long.MinValue | (BinaryPrimitives.ReadInt64LittleEndian(serialize().Hash.Span) >>> 2);
@@ -49,17 +51,17 @@ internal sealed class StateComparison(TimeProvider time)
             catch (Exception)
             {
                 // Trigger a snapshot, which fails in the same way and reports the exception.
-                Differs = true;
+                HasMismatch = true;
             }
-            _next = (time.GetTimestamp(), RetryInterval);
+            _nextRequest = (time.GetTimestamp(), RetryInterval);
         }
-        else if (entry.Follows == Hash)
+        else if (entry.PreviousCheckpoint == Hash)
         {
-            NoteEqual(_request);
+            OnStatesEqual(_requestRevision);
         }
         else
         {
-            Differs |= Hash is not null;
+            HasMismatch |= Hash is not null;
         }
     }
 }

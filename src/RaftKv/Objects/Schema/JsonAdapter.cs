@@ -8,21 +8,22 @@ namespace RaftKv.Objects;
 /// </summary>
 internal sealed class JsonAdapter
 {
-    private readonly ObjectSchema _own;
+    private readonly ObjectSchema _local;
     private readonly ObjectSchema? _stored;
     private readonly bool _ignoresCase;
     private readonly HashSet<string> _commandsToFill;
 
     // The generation of this build's newest property. An unknown property from an older generation must not be dropped, because this build may have
     // renamed it.
-    private readonly int _newestMember;
+    private readonly int _newestGeneration;
 
-    public JsonAdapter(ObjectSchema own, ObjectSchema? stored, bool ignoresCase)
+    public JsonAdapter(ObjectSchema local, ObjectSchema? stored, bool ignoresCase)
     {
-        (_own, _stored, _ignoresCase) = (own, stored, ignoresCase);
-        FillsState = NeedsFilling(own.State, stored?.State);
-        _commandsToFill = [.. own.Commands.Members!.Where(one => NeedsFilling(one.Value, StoredCommand(one.Key))).Select(static one => one.Key)];
-        _newestMember = own.State.Pair(stored?.State, "").Where(static pair => !pair.Own.IsComputed)
+        (_local, _stored, _ignoresCase) = (local, stored, ignoresCase);
+        FillsState = NeedsFilling(local.State, stored?.State);
+        _commandsToFill =
+            [.. local.Commands.Members!.Where(entry => NeedsFilling(entry.Value, StoredCommand(entry.Key))).Select(static entry => entry.Key)];
+        _newestGeneration = local.State.PairWith(stored?.State, "").Where(static pair => !pair.Own.IsComputed)
             .Max(static pair => pair.Other?.Since ?? int.MaxValue);
     }
 
@@ -30,7 +31,7 @@ internal sealed class JsonAdapter
     public bool FillsState { get; }
 
     /// <summary>Whether a build that does not know a property loses nothing by ignoring its value.</summary>
-    public static bool IsIgnorable(JsonElement value, Shape? stored) => stored?.IsComputed == true
+    public static bool IsIgnorable(JsonElement value, JsonShape? stored) => stored?.IsComputed == true
         || (value.ValueKind is var kind && JsonMarshal.GetRawUtf8Value(value).Length <= 1024
             && (stored?.Initial is { } initial ? JsonElement.DeepEquals(value, JsonElement.Parse(initial)) : kind == JsonValueKind.Null));
 
@@ -41,41 +42,42 @@ internal sealed class JsonAdapter
     /// <param name="dropped">Receives the paths of values that only a later build knows.</param>
     /// <exception cref="InvalidDataException">The state has a value that this build must not ignore.</exception>
     public void AdaptState(JsonElement json, Utf8JsonWriter output, ISet<string> dropped) =>
-        new Pass(this, output, dropped, _own.Name).Write(json, _own.State, _stored?.State);
+        new Rewriter(this, output, dropped, _local.Name).Write(json, _local.State, _stored?.State);
 
     /// <exception cref="InvalidDataException">The command has a value that this build does not know.</exception>
     public void AdaptCommand(string name, JsonElement json, Utf8JsonWriter output) =>
-        new Pass(this, output, null, name).Write(json, _own.Commands.Members![name], StoredCommand(name));
+        new Rewriter(this, output, null, name).Write(json, _local.Commands.Members![name], StoredCommand(name));
 
-    private Shape? StoredCommand(string name) => _stored?.Commands.Members?.GetValueOrDefault(name);
+    private JsonShape? StoredCommand(string name) => _stored?.Commands.Members?.GetValueOrDefault(name);
 
-    private bool NeedsFilling(Shape own, Shape? stored) => own.Pair(stored, "").Any(pair => Filling(pair.Own, pair.Other) is not null);
+    private bool NeedsFilling(JsonShape local, JsonShape? stored) =>
+        local.PairWith(stored, "").Any(pair => MissingValueJson(pair.Own, pair.Other) is not null);
 
     // Returns the JSON to insert for a missing property, or null if the deserializer's default is correct.
-    private string? Filling(Shape own, Shape? stored)
+    private string? MissingValueJson(JsonShape local, JsonShape? stored)
     {
         if (stored?.Omitted is { } omitted)
-            return omitted == own.Omitted || own.IsComputed ? null : omitted;
+            return omitted == local.Omitted || local.IsComputed ? null : omitted;
         bool mayPredateSchema = _stored is null || stored?.Since == 1;
-        return own.WasOmittedByOptions && mayPredateSchema ? null : own.LostInitializer;
+        return local.WasOmittedByOptions && mayPredateSchema ? null : local.LostInitializer;
     }
 
-    private sealed class Pass(JsonAdapter adapter, Utf8JsonWriter output, ISet<string>? dropped, string root)
+    private sealed class Rewriter(JsonAdapter adapter, Utf8JsonWriter output, ISet<string>? dropped, string root)
     {
         private readonly List<string> _path = [root];
 
-        public void Write(JsonElement value, Shape own, Shape? stored)
+        public void Write(JsonElement value, JsonShape local, JsonShape? stored)
         {
-            (own, stored) = (own.Target, stored?.Target);
-            if (value.ValueKind == JsonValueKind.Object && (own.Members ?? (object?)own.Items) is not null)
+            (local, stored) = (local.Target, stored?.Target);
+            if (value.ValueKind == JsonValueKind.Object && (local.Members ?? (object?)local.Items) is not null)
             {
-                WriteObject(value, own, stored);
+                WriteObject(value, local, stored);
             }
-            else if (value.ValueKind == JsonValueKind.Array && own.Items is not null)
+            else if (value.ValueKind == JsonValueKind.Array && local.Items is not null)
             {
                 output.WriteStartArray();
                 foreach (JsonElement item in value.EnumerateArray())
-                    Write(item, own.Items, stored?.Items);
+                    Write(item, local.Items, stored?.Items);
                 output.WriteEndArray();
             }
             else
@@ -86,31 +88,31 @@ internal sealed class JsonAdapter
                 output.Flush();
         }
 
-        private void WriteObject(JsonElement value, Shape own, Shape? stored)
+        private void WriteObject(JsonElement value, JsonShape local, JsonShape? stored)
         {
-            string? discriminator = own.Discriminator;
+            string? discriminator = local.Discriminator;
             if (discriminator is not null && value.TryGetProperty(discriminator, out JsonElement tag)
-                && own.Derived?.GetValueOrDefault(tag.ToString()) is { } derived)
+                && local.Derived?.GetValueOrDefault(tag.ToString()) is { } derived)
             {
-                (own, stored) = (derived.Target, stored?.Derived?.GetValueOrDefault(tag.ToString())?.Target);
+                (local, stored) = (derived.Target, stored?.Derived?.GetValueOrDefault(tag.ToString())?.Target);
             }
             output.WriteStartObject();
             foreach (JsonProperty property in value.EnumerateObject())
             {
-                if (own.Members is null)
+                if (local.Members is null)
                 {
                     // A dictionary, or an array that ReferenceHandler.Preserve has wrapped.
                     output.WritePropertyName(property.Name);
-                    Write(property.Value, own.Keys is null ? own : own.Items!, own.Keys is null ? stored : stored?.Items);
+                    Write(property.Value, local.Keys is null ? local : local.Items!, local.Keys is null ? stored : stored?.Items);
                 }
                 else
                 {
-                    WriteMember(property, own, stored?.Members?.GetValueOrDefault(property.Name), discriminator);
+                    WriteMember(property, local, stored?.Members?.GetValueOrDefault(property.Name), discriminator);
                 }
             }
-            foreach ((string name, Shape member) in own.Members ?? [])
+            foreach ((string name, JsonShape member) in local.Members ?? [])
             {
-                if (adapter.Filling(member, stored?.Members?.GetValueOrDefault(name)) is { } json
+                if (adapter.MissingValueJson(member, stored?.Members?.GetValueOrDefault(name)) is { } json
                     && !value.EnumerateObject().Any(property => property.NameEquals("$ref") || Matches(property.Name, name)))
                 {
                     output.WritePropertyName(name);
@@ -120,11 +122,11 @@ internal sealed class JsonAdapter
             output.WriteEndObject();
         }
 
-        private void WriteMember(JsonProperty property, Shape owner, Shape? stored, string? discriminator)
+        private void WriteMember(JsonProperty property, JsonShape owner, JsonShape? stored, string? discriminator)
         {
             string name = property.Name;
             _path.Add(name);
-            if ((owner.Members!.GetValueOrDefault(name) ?? owner.Members!.FirstOrDefault(one => Matches(one.Key, name)).Value) is { } member)
+            if ((owner.Members!.GetValueOrDefault(name) ?? owner.Members!.FirstOrDefault(entry => Matches(entry.Key, name)).Value) is { } member)
             {
                 output.WritePropertyName(name);
                 Write(property.Value, member, stored);
@@ -140,9 +142,9 @@ internal sealed class JsonAdapter
             _path.RemoveAt(_path.Count - 1);
         }
 
-        private void Drop(string path, Shape? stored)
+        private void Drop(string path, JsonShape? stored)
         {
-            if (dropped is null || stored is null || stored.Since < adapter._newestMember)
+            if (dropped is null || stored is null || stored.Since < adapter._newestGeneration)
             {
                 throw new InvalidDataException($"The stored data has a value for {path}, which this build does not have. If the property was "
                     + $"renamed, give it [JsonPropertyName(\"{_path[^1]}\")]. Otherwise restore the property, or deploy the build that has it.");

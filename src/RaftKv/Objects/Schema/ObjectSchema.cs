@@ -12,10 +12,10 @@ internal sealed class ObjectSchema
     /// <summary>The name of the state's class, for messages.</summary>
     public string Name { get; set; } = "";
 
-    public Shape State { get; set; } = new();
+    public JsonShape State { get; set; } = new();
 
-    /// <summary>The commands, as <see cref="Shape.Members"/>.</summary>
-    public Shape Commands { get; set; } = new();
+    /// <summary>The commands, as <see cref="JsonShape.Members"/>.</summary>
+    public JsonShape Commands { get; set; } = new();
 
     /// <summary>In the stored schema, the number of builds that have extended it.</summary>
     public int Generation { get; set; }
@@ -51,26 +51,27 @@ internal sealed class ObjectSchema
     }
 
     /// <summary>Returns the path of a stored property of this schema's state that the other schema lacks, or null if there is none.</summary>
-    public string? FindMemberUnknownTo(ObjectSchema other) => State.Pair(other.State, Name)
+    public string? FindMemberUnknownTo(ObjectSchema other) => State.PairWith(other.State, Name)
         .Where(static pair => pair.Other is null && !pair.Own.IsComputed).Select(static pair => pair.Path).FirstOrDefault();
 
     /// <summary>Rejects a build that would read stored enum values as other members.</summary>
     /// <exception cref="InvalidDataException">An enum member's number differs from that in the stored schema.</exception>
-    public void RequireSameNumbers(ObjectSchema stored)
+    public void RequireSameEnumValues(ObjectSchema stored)
     {
-        foreach ((string path, Shape own, Shape? other) in State.Pair(stored.State, Name).Concat(Commands.Pair(stored.Commands, "")))
+        foreach ((string path, JsonShape local, JsonShape? other) in State.PairWith(stored.State, Name).Concat(
+            Commands.PairWith(stored.Commands, "")))
         {
-            string[] moved =
+            string[] renumbered =
             [
-                .. from name in own.Names ?? []
+                .. from name in local.Names ?? []
                    let before = other?.Names?.GetValueOrDefault(name.Key)
                    where before is [not '"', ..] && name.Value is [not '"', ..] && before != name.Value
                    select $"{name.Key} = {before}",
             ];
-            if (moved.Length > 0)
+            if (renumbered.Length > 0)
             {
                 throw new InvalidDataException($"The enum of {path.TrimStart('.')} is numbered differently in this build, so stored values would "
-                    + $"change their meaning. Restore the stored numbers ({string.Join(", ", moved)}) and give new members unused numbers.");
+                    + $"change their meaning. Restore the stored numbers ({string.Join(", ", renumbered)}) and give new members unused numbers.");
             }
         }
     }
@@ -84,26 +85,27 @@ internal sealed class ObjectSchema
         return Add(State, union.State, union.Generation) | Add(Commands, union.Commands, union.Generation) ? union.Link() : null;
     }
 
-    private static bool Add(Shape own, Shape union, int generation)
+    private static bool Add(JsonShape local, JsonShape union, int generation)
     {
         bool isNew = union.Since == 0;
-        bool hasChanged = isNew || (union.Omitted is null && own.Omitted is not null) || (union.IsComputed && !own.IsComputed);
+        bool hasChanged = isNew || (union.Omitted is null && local.Omitted is not null) || (union.IsComputed && !local.IsComputed);
         if (isNew)
-            (union.Since, union.Up, union.Initial, union.IsComputed) = (generation, own.Up, own.Initial, own.IsComputed);
-        union.Omitted ??= own.Omitted;
-        union.IsComputed &= own.IsComputed;
+            (union.Since, union.Up, union.Initial, union.IsComputed) = (generation, local.Up, local.Initial, local.IsComputed);
+        union.Omitted ??= local.Omitted;
+        union.IsComputed &= local.IsComputed;
         if (union.Up > 0)
             return hasChanged;
-        foreach ((string name, string json) in own.Names ?? [])
+        foreach ((string name, string json) in local.Names ?? [])
             hasChanged |= (union.Names ??= []).TryAdd(name, json);
-        foreach ((string name, Shape member) in own.Members ?? [])
-            hasChanged |= Add(member, Entry(union.Members ??= [], name), generation);
-        foreach ((string name, Shape derived) in own.Derived ?? [])
-            hasChanged |= Add(derived, Entry(union.Derived ??= [], name), generation);
-        return (own.Items is not null && Add(own.Items, union.Items ??= new Shape(), generation)) || hasChanged;
+        foreach ((string name, JsonShape member) in local.Members ?? [])
+            hasChanged |= Add(member, GetOrAdd(union.Members ??= [], name), generation);
+        foreach ((string name, JsonShape derived) in local.Derived ?? [])
+            hasChanged |= Add(derived, GetOrAdd(union.Derived ??= [], name), generation);
+        return (local.Items is not null && Add(local.Items, union.Items ??= new JsonShape(), generation)) || hasChanged;
     }
 
-    private static Shape Entry(Dictionary<string, Shape> shapes, string name) => shapes.GetValueOrDefault(name) ?? (shapes[name] = new Shape());
+    private static JsonShape GetOrAdd(Dictionary<string, JsonShape> shapes, string name) =>
+        shapes.GetValueOrDefault(name) ?? (shapes[name] = new JsonShape());
 }
 
 [JsonSourceGenerationOptions(DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault, MaxDepth = 256)]

@@ -22,12 +22,12 @@ internal static class FailureRecord
     /// <exception cref="InvalidDataException">The value is not a record.</exception>
     public static CommandPosition[] Read(KeyValue pair)
     {
-        WireReader reader = ObjectValue.Open(pair);
+        FieldReader reader = ObjectValue.Open(pair);
         long revision = reader.Fixed();
         CommandPosition[] failed = new CommandPosition[reader.Count(int.MaxValue)];
         for (int i = 0; i < failed.Length; i++)
             failed[i] = new CommandPosition(revision, (int)reader.Varint(int.MaxValue));
-        return reader.Complete ? failed : throw ObjectValue.Foreign(pair.Key);
+        return reader.Complete ? failed : throw ObjectValue.UnknownFormatError(pair.Key);
     }
 
     /// <summary>Creates the put for a record. Each record gets a unique key, so that records never overwrite each other.</summary>

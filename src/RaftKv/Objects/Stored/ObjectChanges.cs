@@ -12,8 +12,8 @@ internal sealed class ObjectChanges
     /// <summary>The commands that were recorded as failed.</summary>
     public IReadOnlyList<CommandPosition> Failures { get; init; } = [];
 
-    /// <summary>The newest <see cref="SettledRevision"/> among the changes, or null if there is none.</summary>
-    public long? Settled { get; init; }
+    /// <summary>The newest <see cref="OutcomeWatermark"/> among the changes, or null if there is none.</summary>
+    public long? RecordedRevision { get; init; }
 
     /// <summary>Whether the schema or the replicas' declarations may have changed.</summary>
     public bool HasDeclarations { get; init; }
@@ -22,7 +22,7 @@ internal sealed class ObjectChanges
     public SnapshotHeader? Header { get; init; }
 
     /// <summary>Whether this is a full load, which replaces the replica's state with <see cref="State"/>.</summary>
-    public bool IsWhole { get; init; }
+    public bool IsFullLoad { get; init; }
 
     /// <summary>The snapshot's state for a full load. Null if the object has no snapshot.</summary>
     public StateBytes? State { get; init; }

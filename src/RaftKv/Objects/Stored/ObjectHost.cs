@@ -17,8 +17,8 @@ internal sealed class ObjectHost
 
     public required RevisionSignal Signal { get; init; }
 
-    /// <inheritdoc cref="KeyValueStateMachine.Waiting"/>
-    public required TaskCreationOptions Waiting { get; init; }
+    /// <inheritdoc cref="KeyValueStateMachine.WaiterOptions"/>
+    public required TaskCreationOptions WaiterOptions { get; init; }
 
     public required TimeSpan RequestTimeout { get; init; }
 
@@ -28,7 +28,7 @@ internal sealed class ObjectHost
     public required bool KeepsOldValues { get; init; }
 
     /// <summary>Completes when the store is open; fails if it was closed before.</summary>
-    public required Func<Task> UntilOpenAsync { get; init; }
+    public required Func<Task> WaitUntilOpenAsync { get; init; }
 
     public required Func<long> StoreBytesUsed { get; init; }
 
@@ -50,7 +50,7 @@ internal sealed class ObjectHost
     public int PayloadBytesMax => Proposer.RequestBytesMax - 384;
 
     /// <summary>The bytes left until the store reaches its quota.</summary>
-    public long RoomBytes => QuotaBytes == 0 ? long.MaxValue : QuotaBytes - StoreBytesUsed();
+    public long FreeBytes => QuotaBytes == 0 ? long.MaxValue : QuotaBytes - StoreBytesUsed();
 
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction) =>
         Proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), default);

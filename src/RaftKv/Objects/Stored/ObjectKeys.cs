@@ -11,7 +11,7 @@ internal sealed class ObjectKeys
     /// <summary>
     /// A flag in the ID part of an entry's key. It means that the sender reports no result until the entry's outcomes are recorded.
     /// </summary>
-    private const long Contested = 1L << 47;
+    private const long AwaitsOutcomeFlag = 1L << 47;
 
     private const int NameLengthMax = 64;
     private const int RevisionDigits = 12;
@@ -32,7 +32,7 @@ internal sealed class ObjectKeys
                 $"The object name '{name}' is invalid. Use 1 to {NameLengthMax} ASCII letters, digits, '-', '_' or '.'.", nameof(name));
         }
         (Name, _entries, _chunks) = (name, $"{Root}{name}/e", $"{Root}{name}/s");
-        Settled = KeyRange.Single($"{Root}{name}/g");
+        RecordedRevision = KeyRange.Single($"{Root}{name}/g");
         Header = KeyRange.Single($"{Root}{name}/h");
         Counter = KeyRange.Single($"{Root}{name}/n");
         Entries = KeyRange.Prefix(_entries);
@@ -40,7 +40,7 @@ internal sealed class ObjectKeys
         (Failures, Declarations, Chunks) = (KeyRange.Prefix(_failures), KeyRange.Prefix(_declarations), KeyRange.Prefix(_chunks));
         Schema = KeyRange.Single($"{Root}{name}/k");
         HeaderAndDeclarations = KeyRange.Between(Header.Start, Counter.Start);
-        Followed = KeyRange.Between(Entries.Start, Counter.End!.Value);
+        WatchedRange = KeyRange.Between(Entries.Start, Counter.End!.Value);
     }
 
     public string Name { get; }
@@ -57,8 +57,8 @@ internal sealed class ObjectKeys
     /// <summary>The records of commands that failed.</summary>
     public KeyRange Failures { get; }
 
-    /// <summary>The key of the <see cref="SettledRevision"/>.</summary>
-    public KeyRange Settled { get; }
+    /// <summary>The key of the <see cref="OutcomeWatermark"/>.</summary>
+    public KeyRange RecordedRevision { get; }
 
     /// <summary>The key of the stored <see cref="ObjectSchema"/>.</summary>
     public KeyRange Schema { get; }
@@ -72,19 +72,19 @@ internal sealed class ObjectKeys
     public KeyRange Chunks { get; }
 
     /// <summary>The keys that a replica follows: all except the chunks.</summary>
-    public KeyRange Followed { get; }
+    public KeyRange WatchedRange { get; }
 
     /// <summary>The key of a new entry.</summary>
-    /// <param name="seen">A revision that the writer has seen. It is lower than the entry's own revision.</param>
+    /// <param name="seenRevision">A revision that the writer has seen. It is lower than the entry's own revision.</param>
     /// <param name="id">A number that no other entry has.</param>
     /// <remarks>The extra zero before the ID distinguishes the key from those of release 4ad1ca47, which can still parse it.</remarks>
-    public byte[] Entry(long seen, long id) => KeyRange.Bytes($"{_entries}{seen:x12}0{id | Contested:x16}");
+    public byte[] Entry(long seenRevision, long id) => KeyRange.Bytes($"{_entries}{seenRevision:x12}0{id | AwaitsOutcomeFlag:x16}");
 
-    /// <inheritdoc cref="Contested"/>
-    public bool IsContested(ReadOnlySpan<byte> key) => HasFlags(key) && (Number(key) & Contested) != 0;
+    /// <inheritdoc cref="AwaitsOutcomeFlag"/>
+    public bool AwaitsOutcome(ReadOnlySpan<byte> key) => HasFlags(key) && (ParseIdAndFlags(key) & AwaitsOutcomeFlag) != 0;
 
     /// <summary>Whether release dc9170f0 wrote the entry while no other build was running. It then reported a success without recording it.</summary>
-    public bool IsUncontested(ReadOnlySpan<byte> key) => HasFlags(key) && !IsContested(key);
+    public bool SkipsOutcomeRecord(ReadOnlySpan<byte> key) => HasFlags(key) && !AwaitsOutcome(key);
 
     public byte[] Failure(long revision, long id) => KeyRange.Bytes($"{_failures}{revision:x12}{id:x16}");
 
@@ -94,7 +94,7 @@ internal sealed class ObjectKeys
     public byte[] Declaration(long member, long replica) => KeyRange.Bytes($"{_declarations}{member:x16}{replica:x16}");
 
     /// <summary>Extracts the ID from an entry's key.</summary>
-    public long IdOf(ReadOnlySpan<byte> key) => Number(key) & ~Contested;
+    public long IdOf(ReadOnlySpan<byte> key) => ParseIdAndFlags(key) & ~AwaitsOutcomeFlag;
 
     /// <summary>A key range that contains all entries up to a revision. It may also contain a few later ones.</summary>
     public KeyRange EntriesUpTo(long revision) => KeyRange.Between(_entries, $"{_entries}{revision:x12}");
@@ -108,10 +108,10 @@ internal sealed class ObjectKeys
     public KeyRange ChunksBefore(long revision) => KeyRange.Between(_chunks, $"{_chunks}{revision:x12}");
 
     /// <summary>All keys that decide outcomes: the failure records from the given revision onward, the settled revision and the header.</summary>
-    public KeyRange DecisionsFrom(long revision) => KeyRange.Between(KeyRange.Bytes($"{_failures}{revision:x12}"), Schema.Start);
+    public KeyRange OutcomesFrom(long revision) => KeyRange.Between(KeyRange.Bytes($"{_failures}{revision:x12}"), Schema.Start);
 
     private bool HasFlags(ReadOnlySpan<byte> key) => key.Length > _entries.Length + RevisionDigits + IdDigits;
 
-    private long Number(ReadOnlySpan<byte> key) =>
+    private long ParseIdAndFlags(ReadOnlySpan<byte> key) =>
         long.Parse(key[(_entries.Length + RevisionDigits)..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 }

@@ -30,7 +30,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
 
     public SnapshotHeader? ReadHeader() => reader.Read(Header);
 
-    public long ReadSettled() => reader.Read(Settled);
+    public long ReadRecordedRevision() => reader.Read(RecordedRevision);
 
     public bool HasFailed(CommandPosition position) =>
         reader.Read(view => Failures(view, keys.FailuresOf(position.Revision, position.Revision), 0)).Contains(position);
@@ -50,17 +50,17 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
     /// <summary>
     /// Returns a value that changes when a faulted replica may be able to resume: after a snapshot, a skipped command or a deletion.
     /// </summary>
-    public (long, long, long) ReadLandmark() => reader.Read(view => (
+    public (long, long, long) ReadRecoveryStamp() => reader.Read(view => (
         Pairs(view, KeyRange.Between(keys.Failures.Start, keys.Declarations.Start), new RangeOptions { KeysOnly = true })
             .Select(static pair => pair.ModRevision).DefaultIfEmpty().Max(),
         Counter(view)?.CreateRevision ?? 0,
         Pairs(view, keys.Schema, new RangeOptions { KeysOnly = true }).FirstOrDefault()?.CreateRevision ?? 0));
 
     /// <summary>The latest revision at which a chunk was written that is not part of the snapshot; 0 if there is no such chunk.</summary>
-    public long ReadStrayChunks() => reader.Read(view =>
+    public long ReadOrphanChunkRevision() => reader.Read(view =>
     {
-        KeyRange kept = keys.ChunksOf(Header(view)?.Revision ?? 0);
-        return Pairs(view, keys.Chunks, new RangeOptions { KeysOnly = true }).Where(chunk => !kept.Contains(chunk.Key.Span))
+        KeyRange snapshotChunks = keys.ChunksOf(Header(view)?.Revision ?? 0);
+        return Pairs(view, keys.Chunks, new RangeOptions { KeysOnly = true }).Where(chunk => !snapshotChunks.Contains(chunk.Key.Span))
             .Select(static chunk => chunk.ModRevision).DefaultIfEmpty().Max();
     });
 
@@ -72,31 +72,31 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
             throw new InvalidDataException($"Some of the object's keys are missing below '{ObjectKeys.Root}{keys.Name}/'. Restore a backup.");
         return new ObjectChanges
         {
-            Revision = view.Revision, Entries = entries, Header = header, IsWhole = true, State = header is null ? null : State(view, header),
-            Failures = Failures(view, keys.Failures, 0), Settled = Settled(view), HasDeclarations = true,
+            Revision = view.Revision, Entries = entries, Header = header, IsFullLoad = true, State = header is null ? null : State(view, header),
+            Failures = Failures(view, keys.Failures, 0), RecordedRevision = RecordedRevision(view), HasDeclarations = true,
         };
     }
 
     // Returns null if an entry is missing, or the object was deleted.
     private ObjectChanges? ReadHistory(MvccReadTransaction view, long applied, long count)
     {
-        ChangeBatch read = view.ReadChanges(new ChangeQuery
+        ChangeBatch batch = view.ReadChanges(new ChangeQuery
         {
-            FromRevision = applied + 1, Key = keys.Followed.Start, RangeEnd = keys.Followed.End!.Value, BytesMax = ChangeBytesMax,
+            FromRevision = applied + 1, Key = keys.WatchedRange.Start, RangeEnd = keys.WatchedRange.End!.Value, BytesMax = ChangeBytesMax,
         });
         List<ObjectEntry> entries = [];
         List<CommandPosition> failures = [];
         SnapshotHeader? header = null;
         bool hasDeclarations = false;
-        (long counted, long? settled) = (count, null);
-        foreach (StoreChange change in read.Changes)
+        (long storedCount, long? recorded) = (count, null);
+        foreach (StoreChange change in batch.Changes)
         {
             ReadOnlySpan<byte> key = change.Current.Key.Span;
             if (keys.Counter.Contains(key))
             {
                 if (change.Kind == ChangeKind.Delete)
                     return null;
-                counted = change.Current.Version;
+                storedCount = change.Current.Version;
             }
             else if (keys.Declarations.Contains(key) || keys.Schema.Contains(key))
             {
@@ -106,20 +106,20 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
             else if (change.Kind == ChangeKind.Put && !change.Current.Value.IsEmpty)
             {
                 if (keys.Header.Contains(key))
-                    header = SnapshotHeader.Read(Queries.Pair(change.Current));
+                    header = SnapshotHeader.Read(Queries.ToPair(change.Current));
                 else if (keys.Entries.Contains(key))
-                    entries.Add(ObjectEntry.Read(Queries.Pair(change.Current)));
+                    entries.Add(ObjectEntry.Read(Queries.ToPair(change.Current)));
                 else if (keys.Failures.Contains(key))
-                    failures.AddRange(FailureRecord.Read(Queries.Pair(change.Current)));
-                else if (keys.Settled.Contains(key))
-                    settled = SettledRevision.Read(Queries.Pair(change.Current));
+                    failures.AddRange(FailureRecord.Read(Queries.ToPair(change.Current)));
+                else if (keys.RecordedRevision.Contains(key))
+                    recorded = OutcomeWatermark.Read(Queries.ToPair(change.Current));
             }
         }
-        return read.Status == RevisionStatus.Compacted || count + entries.Count != counted
+        return batch.Status == RevisionStatus.Compacted || count + entries.Count != storedCount
             ? null
             : new ObjectChanges
             {
-                Revision = read.NextRevision - 1, Entries = entries, Header = header, Failures = failures, Settled = settled,
+                Revision = batch.NextRevision - 1, Entries = entries, Header = header, Failures = failures, RecordedRevision = recorded,
                 HasDeclarations = hasDeclarations,
             };
     }
@@ -135,7 +135,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
             : new ObjectChanges
             {
                 Revision = view.Revision, Entries = entries, Header = Header(view), Failures = Failures(view, keys.Failures, applied),
-                Settled = Settled(view), HasDeclarations = true,
+                RecordedRevision = RecordedRevision(view), HasDeclarations = true,
             };
     }
 
@@ -150,7 +150,8 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
 
     private KeyValue? Counter(MvccReadTransaction view) => Pairs(view, keys.Counter, RangeOptions.Default).FirstOrDefault();
 
-    private long Settled(MvccReadTransaction view) => Pairs(view, keys.Settled, RangeOptions.Default) is [var pair] ? SettledRevision.Read(pair) : 0;
+    private long RecordedRevision(MvccReadTransaction view) =>
+        Pairs(view, keys.RecordedRevision, RangeOptions.Default) is [var pair] ? OutcomeWatermark.Read(pair) : 0;
 
     private SnapshotHeader? Header(MvccReadTransaction view) =>
         Pairs(view, keys.Header, RangeOptions.Default) is [var pair] ? SnapshotHeader.Read(pair) : null;
@@ -167,5 +168,5 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
     }
 
     private static KeyValue[] Pairs(MvccReadTransaction view, KeyRange range, RangeOptions options) =>
-        Queries.Pairs(view.Range(Queries.Range(range, options)).Items);
+        Queries.ToPairs(view.Range(Queries.Range(range, options)).Items);
 }

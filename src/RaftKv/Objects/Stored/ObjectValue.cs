@@ -17,11 +17,11 @@ internal static class ObjectValue
     private const int FrameBytes = 6;
 
     /// <summary>The prefix of transient values, which are dropped from the history once they are replaced or deleted.</summary>
-    public static ReadOnlyMemory<byte> Transient { get; } = new byte[] { Format, 1 };
+    public static ReadOnlyMemory<byte> TransientPrefix { get; } = new byte[] { Format, 1 };
 
-    public static ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient, Action<WireWriter> body, bool isSecondFormat = false)
+    public static ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient, Action<FieldWriter> body, bool isSecondFormat = false)
     {
-        ReadOnlyMemory<byte> value = WireWriter.Write(writer =>
+        ReadOnlyMemory<byte> value = FieldWriter.Write(writer =>
         {
             writer.Byte(isSecondFormat ? SecondFormat : Format);
             writer.Flag(isTransient);
@@ -35,16 +35,16 @@ internal static class ObjectValue
 
     /// <summary>Verifies the header, and returns a reader for the body.</summary>
     /// <exception cref="InvalidDataException">The format is unknown, or the checksum does not match.</exception>
-    public static WireReader Open(KeyValue pair)
+    public static FieldReader Open(KeyValue pair)
     {
         ReadOnlySpan<byte> value = pair.Value.Span;
         return value is [Format or SecondFormat, _, _, _, _, _, ..]
             && BinaryPrimitives.ReadUInt32LittleEndian(value[2..]) == Checksum(pair.Key.Span, value)
-            ? new WireReader(pair.Value[FrameBytes..]) { Format = value[0] }
-            : throw Foreign(pair.Key);
+            ? new FieldReader(pair.Value[FrameBytes..]) { Format = value[0] }
+            : throw UnknownFormatError(pair.Key);
     }
 
-    public static InvalidDataException Foreign(ReadOnlyMemory<byte> key) =>
+    public static InvalidDataException UnknownFormatError(ReadOnlyMemory<byte> key) =>
         new($"The key '{Encoding.UTF8.GetString(key.Span)}' was written by a newer RaftKv, or is not part of a replicated object. Upgrade, "
             + "or delete that key.");
 

@@ -6,13 +6,13 @@ namespace RaftKv.Objects;
 /// <summary>Finds the objects whose keys still hold data that their state may no longer have: commands, and chunks of abandoned snapshots.</summary>
 internal static class OldCommands
 {
-    private const int EntriesAtOnce = 64;
+    private const int EntriesPerPage = 64;
 
     /// <summary>Whether the store has any object.</summary>
     public static bool HasObjects(StoreReader reader) => Names(reader).Any();
 
     /// <summary>Returns the names of the objects that have such keys from before a revision.</summary>
-    public static List<string> FindObjects(StoreReader reader, long revision) => [.. Names(reader).Where(name => Holds(reader, name, revision))];
+    public static List<string> FindObjects(StoreReader reader, long revision) => [.. Names(reader).Where(name => HasOldData(reader, name, revision))];
 
     private static IEnumerable<string> Names(StoreReader reader)
     {
@@ -30,20 +30,20 @@ internal static class OldCommands
         }
     }
 
-    private static bool Holds(StoreReader reader, string name, long revision)
+    private static bool HasOldData(StoreReader reader, string name, long revision)
     {
         try
         {
             ObjectKeys keys = new(name);
-            for (KeyRange rest = keys.EntriesUpTo(revision); reader.Page(rest, 0, EntriesAtOnce, keysOnly: false).Items is [.., var last] page;)
+            for (KeyRange rest = keys.EntriesUpTo(revision); reader.Page(rest, 0, EntriesPerPage, keysOnly: false).Items is [.., var last] page;)
             {
                 if (page.Any(entry => entry.ModRevision < revision && !ObjectEntry.Read(entry).IsCheckpoint))
                     return true;
                 rest = rest.After(last.Key);
             }
-            return new ObjectReader(reader, keys).ReadStrayChunks() is > 0 and var stray && stray < revision;
+            return new ObjectReader(reader, keys).ReadOrphanChunkRevision() is > 0 and var orphanRevision && orphanRevision < revision;
         }
-        catch (Exception foreign) when (foreign is ArgumentException or InvalidDataException)
+        catch (Exception invalid) when (invalid is ArgumentException or InvalidDataException)
         {
             // An application has written these keys itself, so they are live data.
             return false;

@@ -29,7 +29,7 @@ internal sealed record SnapshotHeader
     /// <exception cref="InvalidDataException">The value is not a snapshot header.</exception>
     public static SnapshotHeader Read(KeyValue pair)
     {
-        WireReader reader = ObjectValue.Open(pair);
+        FieldReader reader = ObjectValue.Open(pair);
         SnapshotHeader header = new()
         {
             Revision = reader.Fixed(), Count = reader.Fixed(), Length = (int)reader.Varint(Array.MaxLength), Hash = reader.Bytes(),
@@ -37,14 +37,14 @@ internal sealed record SnapshotHeader
         };
         if (reader.Format == ObjectValue.SecondFormat)
             header = header with { Version = (int)reader.Varint(int.MaxValue), IsCompressed = reader.Flag() };
-        return reader.Complete ? header : throw ObjectValue.Foreign(pair.Key);
+        return reader.Complete ? header : throw ObjectValue.UnknownFormatError(pair.Key);
     }
 
     public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValue.Write(key, isTransient: false, WriteBody, IsSecondFormat);
 
     private bool IsSecondFormat => Version > 0 || IsCompressed;
 
-    private void WriteBody(WireWriter writer)
+    private void WriteBody(FieldWriter writer)
     {
         writer.Fixed(Revision);
         writer.Fixed(Count);

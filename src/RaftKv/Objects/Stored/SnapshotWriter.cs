@@ -9,7 +9,7 @@ namespace RaftKv.Objects;
 internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
 {
     private const int ChunkBytesMax = 256 * 1024;
-    private const int EntriesAtOnce = 1024;
+    private const int EntriesPerPage = 1024;
     private const int CommitAttemptsMax = 16;
 
     // The smallest request limit at which a commit checks the entry count. With the longest object name, the check does not fit in the minimum
@@ -25,14 +25,14 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     /// that, the store may not have caught up. Waiting until the first snapshot is too late, because the application may have filled the store by
     /// then.
     /// </summary>
-    public void NoteOwnEntry() => _storeBytes ??= host.StoreBytesUsed();
+    public void OnLocalEntry() => _storeBytes ??= host.StoreBytesUsed();
 
     /// <summary>
     /// Whether the store has room for a snapshot in addition to the current one. Exceeding the quota would raise an alarm that blocks all writers.
     /// So the reserve counts only if they are blocked already.
     /// </summary>
     public bool HasRoomFor(StateBytes state) =>
-        host.RoomBytes + (host.Proposer.RefusesPuts ? host.ReserveBytes : 0) > state.Length + (state.Length / 16);
+        host.FreeBytes + (host.Proposer.RefusesPuts ? host.ReserveBytes : 0) > state.Length + (state.Length / 16);
 
     /// <summary>Stores a checkpoint's state as the new snapshot, unless a later snapshot exists.</summary>
     /// <param name="checkpoint">The checkpoint's entry.</param>
@@ -41,8 +41,8 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     /// <param name="applied">
     /// The revision up to which the state reflects the failure records. A command that is skipped later invalidates the snapshot.
     /// </param>
-    /// <param name="approve">Receives the current header, and throws if the new snapshot must no longer replace it.</param>
-    public async Task WriteAsync(KeyValue checkpoint, SnapshotHeader header, StateBytes state, long applied, Action<SnapshotHeader?> approve)
+    /// <param name="validate">Receives the current header, and throws if the new snapshot must no longer replace it.</param>
+    public async Task WriteAsync(KeyValue checkpoint, SnapshotHeader header, StateBytes state, long applied, Action<SnapshotHeader?> validate)
     {
         if (!_hasLimitedHistory && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
         {
@@ -54,12 +54,12 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         try
         {
             await WriteChunksAsync(checkpoint, state).InPlace();
-            isStored = await TryCommitAsync(checkpoint, header, applied, approve).InPlace();
+            isStored = await TryCommitAsync(checkpoint, header, applied, validate).InPlace();
         }
         finally
         {
             if (!isStored)
-                await DeleteStrayChunksAsync(header.Revision, header.Revision).InPlace();
+                await DeleteOrphanChunksAsync(header.Revision, header.Revision).InPlace();
         }
     }
 
@@ -67,18 +67,18 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     /// Deletes the chunks of the checkpoints in a revision range, except those of the current snapshot. A writer of those chunks then fails to
     /// commit.
     /// </summary>
-    public async Task DeleteStrayChunksAsync(long first, long last)
+    public async Task DeleteOrphanChunksAsync(long first, long last)
     {
         await new ReadThread(host.Node, default);
-        SnapshotHeader? present = _reader.ReadHeader();
-        long kept = present?.Revision ?? 0;
+        SnapshotHeader? current = _reader.ReadHeader();
+        long snapshotRevision = current?.Revision ?? 0;
         Operation[] deletions =
         [
-            .. new[] { (First: first, Last: Math.Min(last, kept - 1)), (First: Math.Max(first, kept + 1), Last: last) }
+            .. new[] { (First: first, Last: Math.Min(last, snapshotRevision - 1)), (First: Math.Max(first, snapshotRevision + 1), Last: last) }
                 .Where(static part => part.First <= part.Last).Select(part => Operation.Delete(keys.ChunksBetween(part.First, part.Last))),
         ];
         if (deletions.Length > 0)
-            await host.TransactAsync(Transaction.When(Compare.ModRevision(keys.Header).Equal(present?.StoredAt ?? 0)).Then(deletions)).InPlace();
+            await host.TransactAsync(Transaction.When(Compare.ModRevision(keys.Header).Equal(current?.StoredAt ?? 0)).Then(deletions)).InPlace();
     }
 
     /// <summary>Deletes the entries up to the revision of a stored snapshot, and then their failure records.</summary>
@@ -90,7 +90,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         for (KeyRange rest = keys.EntriesUpTo(revision); ;)
         {
             await new ReadThread(host.Node, default);
-            IReadOnlyList<KeyValue> page = host.Reader.Page(rest, revision: 0, EntriesAtOnce, keysOnly: true).Items;
+            IReadOnlyList<KeyValue> page = host.Reader.Page(rest, revision: 0, EntriesPerPage, keysOnly: true).Items;
             if (page.Count == 0)
                 break;
             KeyValue[] run = [.. page.SkipWhile(entry => entry.ModRevision > revision).TakeWhile(entry => entry.ModRevision <= revision)];
@@ -98,9 +98,9 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             if (run.Length == 0)
                 continue;
             // A lagging writer may add an entry to this key range at any time, so delete the range only if the snapshot covers all its entries.
-            KeyRange held = KeyRange.Between(run[0].Key, rest.Start);
-            Compare isAllHeld = Compare.ModRevision(held).Less(revision + 1);
-            await host.TransactAsync(Transaction.When(hasSnapshot, isAllHeld).Then(Operation.Delete(held))).InPlace();
+            KeyRange covered = KeyRange.Between(run[0].Key, rest.Start);
+            Compare isAllCovered = Compare.ModRevision(covered).Less(revision + 1);
+            await host.TransactAsync(Transaction.When(hasSnapshot, isAllCovered).Then(Operation.Delete(covered))).InPlace();
         }
         if (host.Reader.Count(keys.FailuresOf(0, revision), revision: 0) > 0)
             await host.TransactAsync(Transaction.When(hasSnapshot).Then(Operation.Delete(keys.FailuresOf(0, revision)))).InPlace();
@@ -108,7 +108,8 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
 
     // The condition that the checkpoint still has the revision that this replica saw. It fails if the object was deleted, or if this member alone
     // missed a write. In those cases, the revision could belong to another snapshot.
-    private static Compare IsSeenRight(KeyValue checkpoint) => Compare.ModRevision(KeyRange.Single(checkpoint.Key)).Equal(checkpoint.ModRevision);
+    private static Compare CheckpointMatches(KeyValue checkpoint) =>
+        Compare.ModRevision(KeyRange.Single(checkpoint.Key)).Equal(checkpoint.ModRevision);
 
     private async Task WriteChunksAsync(KeyValue checkpoint, StateBytes state)
     {
@@ -119,30 +120,30 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             int length = input.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
             byte[] key = keys.Chunk(checkpoint.ModRevision, index);
             ReadOnlyMemory<byte> chunk = ObjectValue.Write(key, !host.KeepsOldValues, writer => writer.Bytes(buffer.AsSpan(0, length)));
-            await host.TransactAsync(Transaction.When(IsSeenRight(checkpoint)).Then(Operation.Put(key, chunk))).InPlace();
+            await host.TransactAsync(Transaction.When(CheckpointMatches(checkpoint)).Then(Operation.Put(key, chunk))).InPlace();
         }
     }
 
     // The commit is conditional: it fails if the keys that the approval was based on have changed.
-    private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, long applied, Action<SnapshotHeader?> approve)
+    private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, long applied, Action<SnapshotHeader?> validate)
     {
         byte[] firstChunk = keys.Chunk(header.Revision, 0);
         for (int attempt = 0; attempt < CommitAttemptsMax; attempt++)
         {
             // After a write, execution continues on the member's own threads. Switch to a read thread, so that the reads below do not block them.
             await new ReadThread(host.Node, default);
-            long seen = host.Signal.Revision;
-            SnapshotHeader? present = _reader.ReadHeader();
-            if (present?.Revision >= header.Revision)
+            long seenRevision = host.Signal.Revision;
+            SnapshotHeader? current = _reader.ReadHeader();
+            if (current?.Revision >= header.Revision)
                 return false;
             if (host.Reader.Get(checkpoint.Key.Span)?.ModRevision != header.Revision || host.Reader.Get(firstChunk) is null)
                 break;
-            approve(present);
+            validate(current);
             Transaction commit = Transaction.When(
-                    IsSeenRight(checkpoint), Compare.Version(KeyRange.Single(firstChunk)).Greater(0),
-                    Compare.ModRevision(keys.HeaderAndDeclarations).Less(seen + 1),
+                    CheckpointMatches(checkpoint), Compare.Version(KeyRange.Single(firstChunk)).Greater(0),
+                    Compare.ModRevision(keys.HeaderAndDeclarations).Less(seenRevision + 1),
                     Compare.ModRevision(keys.FailuresOf(0, header.Revision)).Less(applied + 1))
-                .Then(UnlessMiscounted(
+                .Then(GuardByEntryCount(
                     Operation.Put(keys.Header.Start, header.Write(keys.Header.Start.Span)), Operation.Delete(keys.ChunksBefore(header.Revision))));
             if ((await host.TransactAsync(commit).InPlace()).Succeeded)
                 return true;
@@ -155,7 +156,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
 
     // Makes the operations conditional on the entry count. If this member alone lacks an entry, the other members have a higher count at the same
     // revision, and reject its snapshot. The check works only until another entry is written.
-    private Operation[] UnlessMiscounted(params Operation[] operations)
+    private Operation[] GuardByEntryCount(params Operation[] operations)
     {
         if (host.PayloadBytesMax < CountedCommitBytesMax || host.Reader.Get(keys.Counter.Start.Span) is not { } counter)
             return operations;

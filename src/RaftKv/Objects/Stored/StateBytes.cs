@@ -29,30 +29,30 @@ internal sealed class StateBytes(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
 
     public ReadOnlyMemory<byte> ToMemory()
     {
-        if (pieces is [var only])
-            return only;
-        byte[] whole = new byte[Length];
+        if (pieces is [var single])
+            return single;
+        byte[] bytes = new byte[Length];
         using Stream input = Open();
-        input.ReadExactly(whole);
-        return whole;
+        input.ReadExactly(bytes);
+        return bytes;
     }
 
     public StateBytes Compress() => Write(output =>
     {
-        using DeflateStream packed = new(output, CompressionLevel.Optimal, leaveOpen: true);
-        Open().CopyTo(packed);
+        using DeflateStream compressor = new(output, CompressionLevel.Optimal, leaveOpen: true);
+        Open().CopyTo(compressor);
     });
 
     public StateBytes Decompress() => Write(output =>
     {
-        using DeflateStream unpacked = new(Open(), CompressionMode.Decompress);
-        unpacked.CopyTo(output);
+        using DeflateStream decompressor = new(Open(), CompressionMode.Decompress);
+        decompressor.CopyTo(output);
     });
 
     private sealed class PieceStream(IReadOnlyList<ReadOnlyMemory<byte>> source, List<ReadOnlyMemory<byte>>? sink) : Stream
     {
-        private ReadOnlyMemory<byte> _rest;
-        private int _next;
+        private ReadOnlyMemory<byte> _unread;
+        private int _nextPiece;
 
         public override bool CanRead => sink is null;
 
@@ -66,11 +66,11 @@ internal sealed class StateBytes(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
 
         public override int Read(Span<byte> buffer)
         {
-            while (_rest.IsEmpty && _next < source.Count)
-                _rest = source[_next++];
-            int count = Math.Min(buffer.Length, _rest.Length);
-            _rest.Span[..count].CopyTo(buffer);
-            _rest = _rest[count..];
+            while (_unread.IsEmpty && _nextPiece < source.Count)
+                _unread = source[_nextPiece++];
+            int count = Math.Min(buffer.Length, _unread.Length);
+            _unread.Span[..count].CopyTo(buffer);
+            _unread = _unread[count..];
             return count;
         }
 

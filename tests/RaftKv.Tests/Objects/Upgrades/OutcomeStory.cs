@@ -42,10 +42,10 @@ internal sealed class OutcomeStory : IDisposable
         {
             Seed = seed,
             Members = 3,
-            Formats = Builds.Formats(Builds.Last, 1, Builds.KeyValueFormatMax),
-            OpenMachine = (_, directory) => new KeyValueStateMachine(directory, StateLedger.Files, wakesWatchesInline: true),
+            Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
+            OpenMachine = (_, directory) => new KeyValueStateMachine(directory, StateLedger.StoreOptions, wakesWatchesInline: true),
         });
-        SimulatedTarget target = new(_cluster.Random.Fork("target"));
+        SimulatedBackupTarget target = new(_cluster.Random.Fork("target"));
         _site = new BackupSite(_cluster, target, new StateLedger(null), new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
         (_seed, _counts, _random) = (seed, counts, _cluster.Random.Fork("story"));
     }
@@ -118,7 +118,7 @@ internal sealed class OutcomeStory : IDisposable
 
     private void Run()
     {
-        _cluster.RunUntil(() => _cluster.Nodes.All(static node => node.Requests?.Status.ActiveFormat == node.Speaks.Max));
+        _cluster.RunUntil(() => _cluster.Nodes.All(static node => node.Requests?.Status.ActiveFormat == node.ProcessFormats.Max));
         foreach (SimulatedNode node in _cluster.Nodes)
             Start(node);
         for (int round = 0; round < Rounds; round++)
@@ -289,7 +289,7 @@ internal sealed class OutcomeStory : IDisposable
         for (int i = 0; i < 100 && !(range?.LastRevision >= last); i++)
         {
             _cluster.Run(500_000);
-            range = check.Own is not null && check.Examine().Ranges is [.., var newest] ? newest : null;
+            range = check.OwnHistoryOptions is not null && check.Examine().Ranges is [.., var newest] ? newest : null;
         }
         Require(range?.LastRevision >= last, "The cluster saves no backup.");
         bool isWhole = _seed % SeedsPerWholeRestore == 0;
@@ -297,7 +297,7 @@ internal sealed class OutcomeStory : IDisposable
         for (long revision = from; revision <= Math.Min(range.LastRevision, isWhole ? last : from + SampledRevisions - 1); revision++)
         {
             using RestoredCluster restored =
-                RestoredCluster.FromPoint("restored", check.Find(check.Own! with { Revision = revision }), _site, _random);
+                RestoredCluster.FromPoint("restored", check.Find(check.OwnHistoryOptions! with { Revision = revision }), _site, _random);
             KeyValueStore store = KeyValueStore.Over(restored.Node.Requests!, restored.Machine, new KeyValueStoreOptions());
             using ReplicatedObject<Journal> replica = new RecompiledBuild(HasDisputedSuccess(final, _calls.Count) || _random.Chance(0.5)).Open(store);
             int[] state = Await(restored.Site.Cluster, ReadAsync(replica));

@@ -32,7 +32,7 @@ internal sealed class UpgradeWorkload : Workload
     /// <summary>How often each notable thing has happened, so that a test can tell that the runs are not trivial.</summary>
     public SortedDictionary<string, int> Counts { get; init; } = [];
 
-    protected override int FormatMax => Builds.KeyValueFormatMax;
+    protected override int FormatMax => SimulatedBuilds.KeyValueFormatMax;
 
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
         new KeyValueStateMachine(directory, Files, wakesWatchesInline: true);
@@ -59,7 +59,7 @@ internal sealed class UpgradeWorkload : Workload
             "revert" => RevertAsync(node),
             "snapshot" => SnapshotAsync(member.Bank),
             "compact" => member.Store.CompactAsync(member.Store.Status.Revision).AsTask(),
-            _ => Trust(node) is { IsGiven: true } trust ? ActAsync(member, trust, random) : Task.CompletedTask,
+            _ => TrackTrust(node) is { IsTrusted: true } trust ? ActAsync(member, trust, random) : Task.CompletedTask,
         });
 
     public override Task WriteAsync(SimulatedNode node) => TryAsync(node, static member => member.Store.PutAsync("wake", "").AsTask());
@@ -70,11 +70,11 @@ internal sealed class UpgradeWorkload : Workload
         foreach (SimulatedNode other in Nodes.Where(static other => other.IsWorking))
             await Deploy(other, 3);
         return await TryAsync(node, static member => member.Store.PutAsync("probe", "").AsTask())
-            && await TryAsync(node, member => QueryAsync(member.Bank, Trust(node))) && await WakeIdleAsync(node);
+            && await TryAsync(node, member => QueryAsync(member.Bank, TrackTrust(node))) && await WakeIdleAsync(node);
     }
 
     public override bool IsSettled() =>
-        Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Look(MemberOf(node).Bank, Describe) is not null);
+        Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Inspect(MemberOf(node).Bank, Describe) is not null);
 
     public override void Check(SimulatedNode node)
     {
@@ -82,13 +82,13 @@ internal sealed class UpgradeWorkload : Workload
         if (!IsDamaged(node) && bank.Warning is { } warning && !warning.Contains("this build does not", StringComparison.Ordinal))
             throw new SimulationException($"Member {node.Id}: {warning}");
         Require(!_hasStaleReplica, "An idle replica has missed a command.");
-        Look(bank, RequireSound);
+        Inspect(bank, RequireSound);
     }
 
     // The simulator replaces the disk of a damaged member when this throws.
     public override string Fingerprint(SimulatedNode node) => MemberOf(node).Damage is { } damage
         ? throw damage
-        : Look(MemberOf(node).Bank, Describe) ?? FormattableString.Invariant($"no state on {node.Id}: {MemberOf(node).Bank.Fault?.Message}");
+        : Inspect(MemberOf(node).Bank, Describe) ?? FormattableString.Invariant($"no state on {node.Id}: {MemberOf(node).Bank.Fault?.Message}");
 
     private static void Require(bool holds, string broken)
     {
@@ -97,10 +97,10 @@ internal sealed class UpgradeWorkload : Workload
     }
 
     // All is on one thread, so a replica that can respond does so at once.
-    private static string? Look(BankReplica bank, Func<Bank1, string> query)
+    private static string? Inspect(BankReplica bank, Func<Bank1, string> query)
     {
-        Task<string> asked = bank.QueryAsync(query, serializable: true).AsTask();
-        return !asked.IsCompleted || asked.Exception?.InnerException is RaftKvException ? null : asked.GetAwaiter().GetResult();
+        Task<string> requested = bank.QueryAsync(query, serializable: true).AsTask();
+        return !requested.IsCompleted || requested.Exception?.InnerException is RaftKvException ? null : requested.GetAwaiter().GetResult();
     }
 
     private static string RequireSound(Bank1 bank)
@@ -144,12 +144,12 @@ internal sealed class UpgradeWorkload : Workload
     // The second object has had no command so far, so its replicas have stopped following the store.
     private async Task<bool> WakeIdleAsync(SimulatedNode node)
     {
-        (string id, StateTrust sender) = ($"{++_commands}", Trust(node));
+        (string id, StateTrust sender) = ($"{++_commands}", TrackTrust(node));
         if (!await TryAsync(node, member => member.Idle.PayAsync(new Pay(id, "a", 1)).AsTask()))
             return false;
         // Members outside the healthy quorum may never respond.
-        foreach ((SimulatedNode other, StateTrust trust) in Nodes.Where(_ => sender.IsGiven).Select(other => (other, Trust(other))).ToArray())
-            _ = TryAsync(other, member => member.Idle.QueryAsync(bank => _hasStaleReplica |= trust.IsGiven && !bank.Notes.Contains(id)).AsTask());
+        foreach ((SimulatedNode other, StateTrust trust) in Nodes.Where(_ => sender.IsTrusted).Select(other => (other, TrackTrust(other))).ToArray())
+            _ = TryAsync(other, member => member.Idle.QueryAsync(bank => _hasStaleReplica |= trust.IsTrusted && !bank.Notes.Contains(id)).AsTask());
         return true;
     }
 
@@ -185,20 +185,20 @@ internal sealed class UpgradeWorkload : Workload
             int? result = command is Pay pay ? await bank.PayAsync(pay) : null;
             if (command is Flag flag)
                 await bank.FlagAsync(flag);
-            if (!trust.IsGiven)
+            if (!trust.IsTrusted)
                 return;
             _results[id] = result;
             _acknowledged.Add(id);
             Count(command is Flag ? "new commands" : "commands");
         }
-        catch (RaftKvException lost) when (lost.Outcome == WriteOutcome.Applied && trust.IsGiven)
+        catch (RaftKvException lost) when (lost.Outcome == WriteOutcome.Applied && trust.IsTrusted)
         {
             _acknowledged.Add(id);
             Count("results lost");
         }
         catch (Exception failure) when (failure is ArgumentOutOfRangeException or RaftKvException { Outcome: WriteOutcome.NotApplied })
         {
-            if (trust.IsGiven)
+            if (trust.IsTrusted)
                 _failed.Add(id);
             Count(failure is RaftKvException { Error: var error } ? $"refused: {error}" : "thrown");
         }
@@ -209,7 +209,7 @@ internal sealed class UpgradeWorkload : Workload
         (string[] acknowledged, string[] failed) = ([.. _acknowledged], [.. _failed]);
         (List<string> notes, List<string>? flags, bool isMigrated) =
             await bank.QueryAsync(static state => (state.Notes.ToList(), (state as Bank2)?.Flags.ToList(), state.Unit() > 1));
-        if (!trust.IsGiven)
+        if (!trust.IsTrusted)
             return;
         HashSet<string> applied = [.. notes, .. flags ?? []];
         Require(acknowledged.All(id => applied.Contains(id) || (id[0] == 'f' && flags is null)), "An acknowledged command is lost.");
@@ -237,20 +237,20 @@ internal sealed class UpgradeWorkload : Workload
     {
         if (!node.IsWorking)
             return false;
-        StateTrust trust = Trust(node);
+        StateTrust trust = TrackTrust(node);
         TaskCompletionSource over = new();
         void End() => over.TrySetResult();
-        node.Gone += End;
+        node.ProcessExited += End;
         Member member = MemberOf(node);
-        Task asked = act(member);
-        _ = asked.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        Task requested = act(member);
+        _ = requested.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         await over.Task;
-        node.Gone -= End;
-        if (asked.Exception?.InnerException?.InnerException is StorageException damage and not StorageFullException)
+        node.ProcessExited -= End;
+        if (requested.Exception?.InnerException?.InnerException is StorageException damage and not StorageFullException)
             member.Damage ??= damage;
-        if (asked.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trust.IsGiven)
-            await asked;
-        return asked.IsCompletedSuccessfully;
+        if (requested.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trust.IsTrusted)
+            await requested;
+        return requested.IsCompletedSuccessfully;
     }
 
     private sealed record Member(IRaftNode Requests, KeyValueStore Store, int Build, BankReplica Bank, BankReplica Idle)

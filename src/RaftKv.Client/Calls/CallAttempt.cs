@@ -1,0 +1,29 @@
+using Grpc.Core;
+using RaftKv.Client.Connections;
+
+namespace RaftKv.Client.Calls;
+
+/// <summary>The kind of a request, which determines whether it may be retried.</summary>
+internal enum CallKind : byte
+{
+    /// <summary>A read that any member serves from its local state.</summary>
+    LocalRead,
+
+    /// <summary>A read that needs a leader.</summary>
+    Read,
+
+    /// <summary>Renews a lease. It is retried like a read, but does not wait for a probe, which may be stuck behind other requests.</summary>
+    Renewal,
+
+    /// <summary>A write that may be retried even if its outcome is unknown. The caller knows how to interpret the response to a retry.</summary>
+    Repeatable,
+
+    /// <summary>A write that is retried only if it was definitely not applied.</summary>
+    Write,
+}
+
+/// <summary>One attempt of a request.</summary>
+/// <param name="Endpoint">The endpoint to call.</param>
+/// <param name="Options">The call's headers and cancellation token.</param>
+/// <param name="MayBeDuplicate">Whether an earlier attempt may have been applied.</param>
+internal readonly record struct CallAttempt(EndpointConnection Endpoint, CallOptions Options, bool MayBeDuplicate);

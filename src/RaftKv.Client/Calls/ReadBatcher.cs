@@ -1,0 +1,208 @@
+using RaftKv.Etcd.Wire;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Client.Calls;
+
+/// <summary>Batches concurrent linearizable single-key reads into shared requests.</summary>
+/// <remarks>
+/// There is no timer. While few requests are in flight, a read is sent alone and immediately. Otherwise it waits for the next batch. A batch is
+/// always sent after its reads began, so they stay linearizable. If a batch is rejected, each read is retried alone, because the error may concern
+/// only one of them.
+/// </remarks>
+/// <param name="calls">Sends the requests.</param>
+/// <param name="time">The client's clock.</param>
+internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
+{
+    /// <summary>The number of requests in flight at which reads begin to be batched.</summary>
+    /// <remarks>With a value of 1, a hundred concurrent callers are served a third slower. With a thousand callers, it makes no difference.</remarks>
+    public const int RequestsMax = 4;
+
+    // The servers' default limit for the operations in a transaction.
+    private const int BatchSizeMax = 128;
+
+    // The target size of a batch's response. Large values gain nothing from batching.
+    private const int TargetResponseBytes = 1024 * 1024;
+
+    // After this time without progress, another request starts, so that a hung endpoint does not block all reads.
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromMilliseconds(100);
+
+    private readonly Scheduler _scheduler = Scheduler.Of(time);
+    private readonly Lock _lock = new();
+    private readonly Queue<WaitingRead> _waiting = [];
+    private int _inFlight;
+    private long _lastProgressAt;
+    private int _batchSizeMax = BatchSizeMax;
+    private int _valueBytes;
+
+    /// <summary>
+    /// Whether a read may be batched. Serializable reads need no leader, and reads at a revision can fail, so both are sent individually.
+    /// </summary>
+    public static bool CanBatch(RangeRequest request) => request is { Serializable: false, Revision: 0, RangeEnd.IsEmpty: true };
+
+    /// <summary>Reads one key.</summary>
+    /// <param name="request">The request, which must satisfy <see cref="CanBatch"/>.</param>
+    /// <param name="cancellationToken">Cancels only this read, not its batch.</param>
+    public async ValueTask<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        long startedAt = time.GetTimestamp();
+        if (EnqueueIfBusy(request, startedAt) is { } waiting)
+        {
+            RangeResponse? batched;
+            using (cancellationToken.UnsafeRegister(static (read, token) => ((WaitingRead)read!).Cancel(token), waiting))
+                batched = await waiting.Task.ConfigureAwait(false);
+            return batched ?? await SendSingleAsync(request, startedAt, cancellationToken).ConfigureAwait(false);
+        }
+        try
+        {
+            return await SendSingleAsync(request, startedAt, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            OnRequestCompleted();
+        }
+    }
+
+    // Queues the read. Returns null instead if the read should be sent immediately, and counts it as in flight.
+    private WaitingRead? EnqueueIfBusy(RangeRequest request, long startedAt)
+    {
+        WaitingRead waiting;
+        lock (_lock)
+        {
+            bool isStuck = IsStuck(startedAt);
+            if (_inFlight < RequestsMax || _batchSizeMax == 0)
+            {
+                _inFlight++;
+                _lastProgressAt = startedAt;
+                return null;
+            }
+            waiting = new WaitingRead(request, startedAt, _scheduler);
+            _waiting.Enqueue(waiting);
+            if (!isStuck)
+                return waiting;
+            _inFlight++;
+            _lastProgressAt = startedAt;
+        }
+        StartBatchLoop();
+        return waiting;
+    }
+
+    private void OnRequestCompleted()
+    {
+        if (!TryReleaseSlot())
+            StartBatchLoop();
+    }
+
+    // Runs the batch on the scheduler, so that it does not use the thread or the execution context of the caller that triggered it.
+    private void StartBatchLoop() => _scheduler.Post(() => _ = SendBatchesAsync());
+
+    private async Task SendBatchesAsync()
+    {
+        do
+        {
+            if (DequeueBatch() is { Count: > 0 } reads)
+                await SendBatchAsync(reads).ConfigureAwait(false);
+        }
+        while (!TryReleaseSlot());
+    }
+
+    // Called when a request ends. Returns true, and releases the request's slot, if no batch should follow it.
+    private bool TryReleaseSlot()
+    {
+        lock (_lock)
+        {
+            long now = time.GetTimestamp();
+            // More requests than the limit means that an extra one was started during a stall. It has taken over this request's slot.
+            bool isReplaced = _inFlight > RequestsMax && !IsStuck(now);
+            _lastProgressAt = now;
+            if (_waiting.Count > 0 && !isReplaced)
+                return false;
+            _inFlight--;
+            return true;
+        }
+    }
+
+    private List<WaitingRead> DequeueBatch()
+    {
+        lock (_lock)
+        {
+            int countMax = Math.Clamp(TargetResponseBytes / Math.Max(1, _valueBytes), 1, Math.Max(1, _batchSizeMax));
+            List<WaitingRead> batch = [];
+            while (batch.Count < countMax && _waiting.TryDequeue(out WaitingRead? read))
+            {
+                if (!read.Task.IsCompleted)
+                    batch.Add(read);
+            }
+            return batch;
+        }
+    }
+
+    private bool IsStuck(long now) => time.GetElapsedTime(_lastProgressAt, now) > StallTimeout;
+
+    private async Task SendBatchAsync(List<WaitingRead> reads)
+    {
+        TxnRequest request = new();
+        foreach (WaitingRead read in reads)
+            request.Success.Add(new RequestOp { RequestRange = read.Request });
+        try
+        {
+            TxnResponse response = await calls.RunAsync(
+                CallKind.Read, attempt => attempt.Endpoint.Keys.TxnAsync(request, attempt.Options).ResponseAsync, endpoint: null, reads[0].StartedAt,
+                CancellationToken.None).ConfigureAwait(false);
+            long valueBytes = 0;
+            using DedicatedThread.Scope completing = _scheduler.Enter();
+            for (int index = 0; index < reads.Count; index++)
+            {
+                RangeResponse found = response.Responses[index].ResponseRange;
+                found.Header = response.Header;
+                valueBytes += found.Kvs.Count == 0 ? 0 : found.Kvs[0].Value.Length;
+                reads[index].TrySetResult(found);
+            }
+            Volatile.Write(ref _valueBytes, (int)(valueBytes / reads.Count));
+        }
+        catch (Exception error)
+        {
+            AdjustBatchLimits(error, reads.Count);
+            using DedicatedThread.Scope completing = _scheduler.Enter();
+            foreach (WaitingRead read in reads)
+            {
+                if (error is RaftKvException { Error: RaftKvError.Timeout or RaftKvError.NoLeader or RaftKvError.Busy }
+                    && calls.IsPastRetryCutoff(read.StartedAt))
+                    read.TrySetException(error);
+                else
+                    read.TrySetResult(null);
+            }
+        }
+    }
+
+    private void AdjustBatchLimits(Exception error, int count)
+    {
+        if (error is InvalidRequestException { Error: RequestError.TooManyOperations })
+        {
+            lock (_lock)
+                _batchSizeMax = Math.Min(_batchSizeMax, count / 2);
+        }
+        else if (error is RaftKvException { Error: RaftKvError.AnswerTooLarge })
+        {
+            Volatile.Write(ref _valueBytes, TargetResponseBytes);
+        }
+    }
+
+    private ValueTask<RangeResponse> SendSingleAsync(RangeRequest request, long startedAt, CancellationToken cancellationToken) => calls.RunAsync(
+        CallKind.Read, attempt => attempt.Endpoint.Keys.RangeAsync(request, attempt.Options).ResponseAsync, endpoint: null, startedAt,
+        cancellationToken);
+
+    /// <summary>A read that waits for a batch. A null result means that it must be retried alone.</summary>
+    private sealed class WaitingRead(RangeRequest request, long startedAt, Scheduler scheduler) : TaskCompletionSource<RangeResponse?>
+    {
+        public RangeRequest Request => request;
+
+        public long StartedAt => startedAt;
+
+        public void Cancel(CancellationToken cancellationToken)
+        {
+            using (scheduler.Enter())
+                TrySetCanceled(cancellationToken);
+        }
+    }
+}

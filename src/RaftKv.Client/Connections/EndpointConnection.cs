@@ -1,0 +1,166 @@
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using RaftKv.Client.Telemetry;
+using RaftKv.Etcd.Wire;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Client.Connections;
+
+/// <summary>One endpoint, with its reachability and backoff state.</summary>
+/// <remarks>
+/// The client probes a new connection with a read before it sends requests. So a server that is unreachable, hangs or rejects the certificate never
+/// leaves a write's outcome unknown.
+/// </remarks>
+internal sealed class EndpointConnection : IDisposable
+{
+    private static readonly TimeSpan BackoffMin = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan BackoffMax = TimeSpan.FromSeconds(15);
+
+    private readonly ILogger _log;
+    private readonly IGrpcChannel _channel;
+    private readonly IGrpcChannel _renewalChannel;
+    private readonly TimeProvider _time;
+    private readonly TimeSpan _probeTimeout;
+    private readonly Lock _lock = new();
+
+    // The probe's failure, or null if it succeeded. The probe is discarded when a connection closes or a request gets no response.
+    private volatile Task<Exception?>? _probe;
+    private volatile bool _isDisposed;
+    private long _backoffStartedAt;
+    private long _failures;
+
+    public EndpointConnection(Uri address, RaftKvClientOptions options, ChannelFactory channels, TimeProvider time, ILogger log)
+    {
+        _log = log;
+        Address = address.GetLeftPart(UriPartial.Authority);
+        _time = time;
+        _probeTimeout = options.RequestTimeout;
+        _channel = channels(address, InvalidateProbe);
+        _renewalChannel = channels(address, InvalidateProbe);
+        Renewals = new Lease.LeaseClient(_renewalChannel.Invoker);
+        CallInvoker invoker = _channel.Invoker;
+        Keys = new KV.KVClient(invoker);
+        Writes = new Writes.WritesClient(invoker);
+        Leases = new Lease.LeaseClient(invoker);
+        Watches = new Etcd.Wire.Watch.WatchClient(invoker);
+        Users = new Auth.AuthClient(invoker);
+        Members = new Cluster.ClusterClient(invoker);
+        Maintenance = new Etcd.Wire.Maintenance.MaintenanceClient(invoker);
+        Facts = new Facts.FactsClient(invoker);
+        Erasures = new Erasures.ErasuresClient(invoker);
+    }
+
+    public string Address { get; }
+
+    public KV.KVClient Keys { get; }
+
+    public Writes.WritesClient Writes { get; }
+
+    public Lease.LeaseClient Leases { get; }
+
+    /// <summary>Renews leases over a connection of its own, opened on first use, so that a renewal never waits behind other requests.</summary>
+    public Lease.LeaseClient Renewals { get; }
+
+    public Etcd.Wire.Watch.WatchClient Watches { get; }
+
+    public Auth.AuthClient Users { get; }
+
+    public Cluster.ClusterClient Members { get; }
+
+    public Etcd.Wire.Maintenance.MaintenanceClient Maintenance { get; }
+
+    public Facts.FactsClient Facts { get; }
+
+    public Erasures.ErasuresClient Erasures { get; }
+
+    /// <summary>Whether the endpoint is in backoff after a failure. Other endpoints are then preferred.</summary>
+    public bool IsInBackoff => Volatile.Read(ref _failures) is > 0 and var failures
+        && _time.GetElapsedTime(Volatile.Read(ref _backoffStartedAt)) < Backoff.Delay(BackoffMin, BackoffMax, failures);
+
+    /// <summary>Whether the server has responded on the current connection.</summary>
+    public bool IsConnected => _probe is { IsCompletedSuccessfully: true, Result: null };
+
+    /// <summary>Starts a probe in the background.</summary>
+    public void ProbeInBackground() => _ = Probe();
+
+    /// <summary>Waits until the server has responded to a probe.</summary>
+    /// <exception cref="RpcException">The probe failed or timed out.</exception>
+    public async Task EnsureConnectedAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        Exception? failure;
+        try
+        {
+            failure = await Probe().WaitAsync(timeout, _time, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is TimeoutException or OperationCanceledException)
+        {
+            failure = NoResponseError();
+        }
+        if (failure is not null)
+            throw new RpcException(new Status(StatusCode.Unavailable, failure.Message, failure));
+    }
+
+    /// <summary>Ends the backoff after a response.</summary>
+    public void ResetBackoff()
+    {
+        if (Volatile.Read(ref _failures) != 0 && Interlocked.Exchange(ref _failures, 0) != 0)
+            ClientLog.Answers(_log, Address);
+    }
+
+    /// <summary>Starts a backoff after a failure. Each consecutive backoff is twice as long.</summary>
+    public void StartBackoff(string reason)
+    {
+        InvalidateProbe();
+        // Concurrent requests see the same failure, which must extend the backoff only once.
+        if (IsInBackoff)
+            return;
+        long previousFailures = Volatile.Read(ref _failures);
+        Volatile.Write(ref _backoffStartedAt, _time.GetTimestamp());
+        if (Interlocked.Exchange(ref _failures, previousFailures + 1) == 0)
+            ClientLog.Rests(_log, Address, reason);
+    }
+
+    public void Dispose()
+    {
+        _isDisposed = true;
+        _channel.Dispose();
+        _renewalChannel.Dispose();
+    }
+
+    private static HttpRequestException NoResponseError() => new(HttpRequestError.ConnectionError, "The server did not respond before the deadline.");
+
+    private void InvalidateProbe()
+    {
+        lock (_lock)
+        {
+            if (_probe is { IsCompleted: true })
+                _probe = null;
+        }
+    }
+
+    private Task<Exception?> Probe()
+    {
+        lock (_lock)
+            return _probe is { } probe && (!probe.IsCompleted || IsConnected) ? probe : _probe = ProbeAsync();
+    }
+
+    private async Task<Exception?> ProbeAsync()
+    {
+        // Yield first, because the caller holds the lock.
+        await new SchedulerYield(Scheduler.Of(_time));
+        using CancellationTokenSource timeout = new(_probeTimeout, _time);
+        try
+        {
+            await _channel.ProbeAsync(timeout.Token).ConfigureAwait(false);
+            return null;
+        }
+        catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException or ObjectDisposedException)
+        {
+            Exception failure = e is OperationCanceledException ? NoResponseError()
+                : new HttpRequestException(HttpRequestError.ConnectionError, e.Message, e.InnerException ?? e);
+            if (!_isDisposed)
+                StartBackoff(failure.GetBaseException().Message);
+            return failure;
+        }
+    }
+}

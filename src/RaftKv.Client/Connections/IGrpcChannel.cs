@@ -1,0 +1,18 @@
+using Grpc.Core;
+
+namespace RaftKv.Client.Connections;
+
+/// <summary>Creates the channel to an endpoint.</summary>
+/// <param name="address">The endpoint.</param>
+/// <param name="onClosed">Called whenever a network connection of the channel closes.</param>
+internal delegate IGrpcChannel ChannelFactory(Uri address, Action onClosed);
+
+/// <summary>Carries gRPC calls to one endpoint. It never retries a call.</summary>
+internal interface IGrpcChannel : IDisposable
+{
+    CallInvoker Invoker { get; }
+
+    /// <summary>Sends a request that changes nothing, and returns at any response.</summary>
+    /// <exception cref="HttpRequestException">The server cannot be reached.</exception>
+    Task ProbeAsync(CancellationToken cancellationToken);
+}

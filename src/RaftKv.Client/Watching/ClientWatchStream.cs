@@ -1,0 +1,100 @@
+using System.Threading.Channels;
+using Grpc.Core;
+using RaftKv.Client.Calls;
+using RaftKv.Client.Connections;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Client.Watching;
+
+/// <summary>The state of one watch stream to a server. The hub's lock guards it.</summary>
+internal sealed class ClientWatchStream(EndpointConnection connection)
+{
+    private const long AllWatches = -1;
+
+    // Between two writes, this holds at most one create and one cancel request per watch.
+    private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly Dictionary<long, RemoteWatch> _watches = [];
+
+    // The pending create requests. A rejection carries no watch ID, so responses are matched by their order.
+    private readonly Queue<long> _pendingCreates = [];
+    private long _lastId;
+
+    /// <summary>The requests to send.</summary>
+    public ChannelReader<WatchRequest> Requests => _requests.Reader;
+
+    /// <summary>Creates the watch at the server, from the next revision that it needs.</summary>
+    public void Create(RemoteWatch watch)
+    {
+        watch.Id = ++_lastId;
+        _watches.Add(watch.Id, watch);
+        _pendingCreates.Enqueue(watch.Id);
+        _requests.Writer.TryWrite(new WatchRequest { CreateRequest = watch.Request(watch.Id) });
+    }
+
+    /// <summary>Cancels the watch at the server. Responses that are still in flight for it are ignored.</summary>
+    public void Cancel(RemoteWatch watch)
+    {
+        if (_watches.Remove(watch.Id))
+            _requests.Writer.TryWrite(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = watch.Id } });
+        watch.Id = 0;
+    }
+
+    /// <summary>Completes the request queue.</summary>
+    public void Close() => _requests.Writer.TryComplete();
+
+    /// <summary>Routes a response to its watch.</summary>
+    /// <returns>A watch that has ended or that needs a stream with a new token, otherwise null.</returns>
+    /// <exception cref="RpcException">The token has expired, and no earlier watch runs on this stream.</exception>
+    public (RemoteWatch Watch, bool NeedsToken)? Handle(WatchResponse response)
+    {
+        long id = response.WatchId;
+        if (response.Created)
+        {
+            id = _pendingCreates.Dequeue();
+            if (!response.Canceled)
+                return null;
+        }
+        else if (id == AllWatches && !response.Canceled)
+        {
+            // Progress applies only to the watches that the server had created when it sent the notification.
+            long firstPendingId = _pendingCreates.TryPeek(out long first) ? first : long.MaxValue;
+            foreach (RemoteWatch created in _watches.Values.Where(created => created.Id < firstPendingId))
+                created.Receive(response);
+            return null;
+        }
+        if (!_watches.TryGetValue(id, out RemoteWatch? watch))
+            return null;
+        if (response.Canceled)
+            return (watch, !TryEnd(watch, response));
+        watch.Receive(response);
+        if (watch.IsFull)
+        {
+            Cancel(watch);
+            if (!watch.Pause())
+                Create(watch);
+        }
+        return null;
+    }
+
+    // Returns false if the watch can continue with a new token.
+    private bool TryEnd(RemoteWatch watch, WatchResponse response)
+    {
+        long id = watch.Id;
+        _watches.Remove(id);
+        watch.Id = 0;
+        if (response.CompactRevision > 0)
+        {
+            watch.End(new CompactedException(watch.NextRevision, response.CompactRevision));
+            return true;
+        }
+        // Such as "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
+        string reason = response.CancelReason;
+        string text = reason[(reason.LastIndexOf("desc = ", StringComparison.Ordinal) is >= 0 and var start ? start + "desc = ".Length : 0)..];
+        RpcException rejection = new(new Status(StatusCode.FailedPrecondition, text));
+        RetryDecision verdict = RpcErrors.Classify(rejection);
+        if (verdict.Retry == Retry.WithToken)
+            return _watches.Keys.Any(earlier => earlier < id) ? false : throw rejection;
+        watch.End(CallRunner.CreateException(connection, rejection, verdict, mayHaveHappened: false));
+        return true;
+    }
+}

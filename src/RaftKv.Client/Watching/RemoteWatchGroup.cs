@@ -1,0 +1,248 @@
+using System.Diagnostics.CodeAnalysis;
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using RaftKv.Client.Calls;
+using RaftKv.Client.Connections;
+using RaftKv.Client.Telemetry;
+using RaftKv.Etcd.Wire;
+using RaftKv.Node.Telemetry;
+
+namespace RaftKv.Client.Watching;
+
+/// <summary>
+/// The watches that share one stream. If the stream breaks, each watch resumes at another server from the next revision that it needs. Callers hold
+/// the hub's lock.
+/// </summary>
+/// <param name="hubLock">The hub's lock.</param>
+/// <param name="connections">The endpoints.</param>
+/// <param name="login">The client's credentials.</param>
+/// <param name="metrics">The client's metrics.</param>
+/// <param name="log">The logger for resumed streams.</param>
+/// <param name="reassign">Moves a watch to a new group when the stream's token has expired.</param>
+/// <param name="closing">Canceled when the client is closed.</param>
+[SuppressMessage("Design", "CA1001", Justification = "A source of tokens without a timer holds nothing.")]
+internal sealed class RemoteWatchGroup(
+    Lock hubLock, ConnectionSet connections, ClientLogin login, ClientMetrics metrics, ILogger log, Action<RemoteWatch> reassign,
+    CancellationToken closing)
+{
+    private readonly HashSet<RemoteWatch> _watches = [];
+    private readonly CancellationTokenSource _stop = new();
+    private TaskCompletionSource _watchAdded = NewSignal();
+    private ClientWatchStream? _stream;
+    private Task? _running;
+
+    /// <summary>Whether the group accepts no new watches, and ends with its last watch.</summary>
+    public bool IsRetired { get; private set; }
+
+    public bool HasEnded => _running is { IsCompleted: true };
+
+    public void Add(RemoteWatch watch)
+    {
+        _watches.Add(watch);
+        _stream?.Create(watch);
+        _watchAdded.TrySetResult();
+        _running ??= Task.Run(RunAsync);
+    }
+
+    public void Remove(RemoteWatch watch)
+    {
+        _watches.Remove(watch);
+        _stream?.Cancel(watch);
+        EndIfDone();
+    }
+
+    /// <summary>Resumes a watch whose consumer has caught up. If a new stream has started in the meantime, it already has the watch.</summary>
+    public void Resume(RemoteWatch watch)
+    {
+        if (watch.Id == 0 && _watches.Contains(watch))
+            _stream?.Create(watch);
+    }
+
+    /// <summary>Ends the group's watches and its stream.</summary>
+    public Task CloseAsync(Exception reason)
+    {
+        IsRetired = true;
+        EndAll(reason);
+        return _running ?? Task.CompletedTask;
+    }
+
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private void EndIfDone()
+    {
+        if (!IsRetired || _watches.Count > 0)
+            return;
+        // CancelAsync runs the callbacks on another thread, outside the lock.
+        _ = _stop.CancelAsync();
+        _watchAdded.TrySetResult();
+    }
+
+    private async Task RunAsync()
+    {
+        BackgroundTrace.Suppress();
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(closing, _stop.Token);
+        CancellationToken stopping = linked.Token;
+        for (int failures = 0; !stopping.IsCancellationRequested;)
+        {
+            await WaitForWatchAsync().ConfigureAwait(false);
+            if (_stop.IsCancellationRequested)
+                return;
+            EndpointConnection connection = connections.Next();
+            ClientLogin.Headers headers = login.CurrentHeaders;
+            try
+            {
+                await connection.EnsureConnectedAsync(connections.ProbeTimeout, stopping).ConfigureAwait(false);
+                await RunStreamAsync(connection, headers, () =>
+                {
+                    if (failures > 0)
+                        ClientLog.WatchesGoOn(log, connection.Address, Count());
+                    failures = 0;
+                }, stopping).ConfigureAwait(false);
+            }
+            catch (RpcException error) when (!stopping.IsCancellationRequested)
+            {
+                await RecoverAsync(connection, headers, error, failures, stopping).ConfigureAwait(false);
+            }
+            catch (Exception e) when (!stopping.IsCancellationRequested && e is IOException or HttpRequestException)
+            {
+                connection.StartBackoff(e.Message);
+            }
+            catch (Exception e) when (!stopping.IsCancellationRequested)
+            {
+                // After an unexpected error, fail the watches instead of leaving them waiting forever.
+                lock (hubLock)
+                    EndAll(e);
+            }
+            catch (Exception e) when (e is RpcException or OperationCanceledException or ObjectDisposedException)
+            {
+                return;
+            }
+            failures++;
+            TimeSpan pause = connections.RetryDelay(failures);
+            await Task.Delay(pause, connections.Time, stopping).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
+        }
+    }
+
+    private int Count()
+    {
+        lock (hubLock)
+            return _watches.Count;
+    }
+
+    private async Task WaitForWatchAsync()
+    {
+        Task watchAdded;
+        lock (hubLock)
+        {
+            if (_watches.Count == 0 && !IsRetired)
+                _watchAdded = NewSignal();
+            watchAdded = _watchAdded.Task;
+        }
+        await watchAdded.ConfigureAwait(false);
+    }
+
+    // Returns when the server ends the stream. The watches then resume on a new stream.
+    private async Task RunStreamAsync(EndpointConnection connection, ClientLogin.Headers headers, Action onResponse, CancellationToken stopping)
+    {
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        // This header makes a RaftKv server report progress every second, so that an idle watch does not resume from a compacted revision.
+        Metadata metadata = [.. headers.LeaderRequired, new Metadata.Entry("raftkv-progress", "true")];
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = connection.Watches.Watch(
+            new CallOptions(metadata, cancellationToken: cancellation.Token));
+        metrics.RecordStreamStarted(connection.Address);
+        ClientWatchStream stream = new(connection);
+        lock (hubLock)
+        {
+            foreach (RemoteWatch watch in _watches)
+            {
+                // A paused watch is created only when its consumer has caught up.
+                if (!watch.IsPaused)
+                    stream.Create(watch);
+            }
+            _stream = stream;
+        }
+        Task sending = SendAsync(stream, call.RequestStream, cancellation);
+        try
+        {
+            while (await call.ResponseStream.MoveNext(stopping).ConfigureAwait(false))
+            {
+                connection.ResetBackoff();
+                onResponse();
+                lock (hubLock)
+                    Handle(stream, call.ResponseStream.Current);
+            }
+        }
+        finally
+        {
+            lock (hubLock)
+            {
+                _stream = null;
+                foreach (RemoteWatch watch in _watches)
+                    watch.Id = 0;
+            }
+            stream.Close();
+            call.Dispose();
+            await sending.ConfigureAwait(false);
+        }
+    }
+
+    private void Handle(ClientWatchStream stream, WatchResponse response)
+    {
+        if (stream.Handle(response) is not var (watch, needsToken) || !_watches.Remove(watch))
+            return;
+        if (needsToken)
+        {
+            IsRetired = true;
+            reassign(watch);
+        }
+        EndIfDone();
+    }
+
+    private static async Task SendAsync(ClientWatchStream stream, IClientStreamWriter<WatchRequest> requests, CancellationTokenSource cancellation)
+    {
+        try
+        {
+            await foreach (WatchRequest request in stream.Requests.ReadAllAsync().ConfigureAwait(false))
+                await requests.WriteAsync(request).ConfigureAwait(false);
+        }
+        catch (Exception)
+        {
+            // A broken connection fails writes with many exception types. Canceling the call makes the reader start a new stream in every case.
+            await cancellation.CancelAsync().ConfigureAwait(false);
+        }
+    }
+
+    // Transient errors are retried indefinitely. A permanent error ends the watches with that error.
+    private async Task RecoverAsync(
+        EndpointConnection connection, ClientLogin.Headers rejectedHeaders, RpcException error, int failures, CancellationToken stopping)
+    {
+        RetryDecision verdict = RpcErrors.Classify(error);
+        if (verdict.Retry == Retry.WithToken && login.HasUser)
+        {
+            try
+            {
+                await login.RenewAsync(rejectedHeaders, connection, stopping).ConfigureAwait(false);
+                return;
+            }
+            catch (RpcException denied)
+            {
+                (error, verdict) = (denied, RpcErrors.Classify(denied));
+            }
+        }
+        connection.StartBackoff(CallRunner.Reason(error));
+        bool isFinal = verdict.Outcome != WriteOutcome.Unknown
+            && (verdict.Retry is Retry.Never or Retry.WithToken || (verdict.Retry == Retry.Elsewhere && failures + 1 >= connections.Count));
+        if (!isFinal)
+            return;
+        lock (hubLock)
+            EndAll(CallRunner.CreateException(connection, error, verdict, mayHaveHappened: false));
+    }
+
+    private void EndAll(Exception reason)
+    {
+        foreach (RemoteWatch watch in _watches)
+            watch.End(reason);
+        _watches.Clear();
+        EndIfDone();
+    }
+}

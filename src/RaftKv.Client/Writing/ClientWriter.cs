@@ -1,0 +1,199 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Grpc.Core;
+using RaftKv.Calls;
+using RaftKv.Client.Calls;
+using RaftKv.Client.Connections;
+using RaftKv.Commands;
+using RaftKv.Etcd.Wire;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Client.Writing;
+
+/// <summary>
+/// Sends puts, deletes and transactions. If the servers support sessions, a write takes a session slot and can be retried at any member, because the
+/// store applies it only once. Otherwise it is sent as a plain etcd call, and is never retried if it may have arrived.
+/// </summary>
+internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int responseBytesMax, TimeProvider time, CancellationToken stopping)
+{
+    // Sessions are tried again after this time, because servers can be upgraded while the client runs.
+    private static readonly TimeSpan SessionRetryInterval = TimeSpan.FromMinutes(1);
+
+    private readonly ConcurrentDictionary<EndpointConnection, ClientWriteStream> _streams = [];
+    private readonly Scheduler _scheduler = Scheduler.Of(time);
+    private readonly AsyncMutex _openLock = new(Scheduler.Of(time));
+    private readonly Lock _lock = new();
+    private ClientSession? _session;
+
+    // The timestamp at which a server last refused sessions, or 0.
+    private long _refusedAt;
+
+    /// <summary>Whether the servers have refused every request for a session, as etcd does.</summary>
+    public bool AreSessionsUnsupported => Volatile.Read(ref _refusedAt) != 0 && Volatile.Read(ref _session) is null;
+
+    private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } open ? open : null;
+
+    private bool AreSessionsOff => Volatile.Read(ref _refusedAt) is not 0 and var refusedAt && time.GetElapsedTime(refusedAt) < SessionRetryInterval;
+
+    /// <summary>Sends a write and returns its result.</summary>
+    /// <exception cref="RpcException">As with <see cref="CallRunner"/>.</exception>
+    public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
+    {
+        long startedAt = time.GetTimestamp();
+        write.UsesReserve = ReserveScope.Current != ReserveUse.None;
+        if (!AreSessionsOff)
+        {
+            WriteState state = new(this, write);
+            try
+            {
+                return await calls.RunAsync(CallKind.Repeatable, state.SendAsync, endpoint: null, startedAt, cancellationToken).ConfigureAwait(false);
+            }
+            catch (NoSessionException)
+            {
+                // The write was not applied, so send it without a session.
+            }
+            finally
+            {
+                state.LeaveSession();
+            }
+        }
+        return await calls.RunAsync(CallKind.Write, attempt => SendPlainAsync(write, attempt), endpoint: null, startedAt, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    private static async Task<SessionResult> SendPlainAsync(SessionWrite write, CallAttempt attempt)
+    {
+        KV.KVClient keys = attempt.Endpoint.Keys;
+        return write.RequestCase switch
+        {
+            SessionWrite.RequestOneofCase.Put => new() { Put = await keys.PutAsync(write.Put, attempt.Options).ConfigureAwait(false) },
+            SessionWrite.RequestOneofCase.Txn => new() { Txn = await keys.TxnAsync(write.Txn, attempt.Options).ConfigureAwait(false) },
+            _ => new() { DeleteRange = await keys.DeleteRangeAsync(write.DeleteRange, attempt.Options).ConfigureAwait(false) },
+        };
+    }
+
+    private async Task<ClientSession> OpenAsync(CallAttempt attempt)
+    {
+        IDisposable lockHandle;
+        try
+        {
+            lockHandle = await _openLock.AcquireAsync(attempt.Options.CancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            throw new UnsentException(new Status(StatusCode.Cancelled, ""));
+        }
+        try
+        {
+            if (Session is { } opened)
+                return opened;
+            if (AreSessionsOff)
+                throw new NoSessionException();
+            OpenSessionResponse response =
+                await attempt.Endpoint.Writes.OpenSessionAsync(new OpenSessionRequest(), attempt.Options).ConfigureAwait(false);
+            return _session = new ClientSession(response.Session, SessionWrites.SlotsMax);
+        }
+        catch (RpcException error) when (error.Status.DebugException is null && RpcErrors.Classify(error).Retry is Retry.Never or Retry.Elsewhere)
+        {
+            // Stop using sessions: the server is etcd, an older release, or a proxy that forwards only etcd's calls. If the cause is something else,
+            // the write without a session fails too and reports it.
+            throw TurnSessionsOff();
+        }
+        catch (RpcException error)
+        {
+            throw new UnsentException(error.Status);
+        }
+        catch (Exception e) when (e is IOException or HttpRequestException)
+        {
+            throw new UnsentException(new Status(StatusCode.Unavailable, e.Message, e));
+        }
+        finally
+        {
+            lockHandle.Dispose();
+        }
+    }
+
+    private NoSessionException TurnSessionsOff()
+    {
+        Volatile.Write(ref _refusedAt, Math.Max(1, time.GetTimestamp()));
+        return new NoSessionException();
+    }
+
+    // A stream keeps the token that it started with, so new headers need a new stream.
+    private ClientWriteStream StreamTo(EndpointConnection connection, Metadata headers)
+    {
+        if (_streams.TryGetValue(connection, out ClientWriteStream? stream) && !stream.IsClosed && stream.Headers == headers)
+            return stream;
+        lock (_lock)
+        {
+            if (_streams.TryGetValue(connection, out stream) && !stream.IsClosed && stream.Headers == headers)
+                return stream;
+            stream?.Close();
+            return _streams[connection] = new ClientWriteStream(connection, headers, timeout, _scheduler, stopping);
+        }
+    }
+
+    private async ValueTask<SessionResult> SendAsync(SessionWrite write, CallAttempt attempt)
+    {
+        // A traced write uses a separate call, which propagates its trace to the server.
+        int bytes = write.CalculateSize();
+        if (bytes > ClientWriteStream.WriteBytesMax || !SessionWrites.HasSmallResponse(write) || Activity.Current is { Recorded: true }
+            || responseBytesMax < ClientWriteStream.ResponseBytesMin)
+        {
+            return await attempt.Endpoint.Writes.WriteAsync(write, attempt.Options).ConfigureAwait(false);
+        }
+        StreamedWrite streamed = new(write, bytes, _scheduler);
+        if (!StreamTo(attempt.Endpoint, attempt.Options.Headers!).TrySend(streamed))
+            throw new UnsentException(new Status(StatusCode.Unavailable, "The stream of writes has ended."));
+        using CancellationTokenRegistration registration =
+            attempt.Options.CancellationToken.UnsafeRegister(static state => ((StreamedWrite)state!).Cancel(), streamed);
+        return await streamed.Task.ConfigureAwait(false);
+    }
+
+    // The state of one write across its attempts.
+    private sealed class WriteState(ClientWriter owner, SessionWrite write)
+    {
+        private WriteSlot _slot;
+        private bool _wasTried;
+
+        public async Task<SessionResult> SendAsync(CallAttempt attempt)
+        {
+            while (true)
+            {
+                // Clone the message, because an earlier attempt may still be serializing it.
+                if (_wasTried)
+                    write = write.Clone();
+                _wasTried = true;
+                if (!_slot.IsTaken)
+                {
+                    ClientSession session = owner.Session ?? await owner.OpenAsync(attempt).ConfigureAwait(false);
+                    (write.Session, write.Slot, write.Sequence) = _slot.TryTake(session) ? _slot.Id : throw new NoSessionException();
+                }
+                try
+                {
+                    return await owner.SendAsync(write, attempt).ConfigureAwait(false);
+                }
+                catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented && !attempt.MayBeDuplicate)
+                {
+                    throw owner.TurnSessionsOff();
+                }
+                catch (RpcException error) when (error is not UnsentException
+                    && error.Status is { StatusCode: StatusCode.Unknown, Detail: WriteStatuses.TooManyRequests })
+                {
+                    // Report an unknown outcome: release 0.1 sends this error even if the write may have been applied. Later ones use another code.
+                    throw new RpcException(new Status(StatusCode.ResourceExhausted, "The server is overloaded."));
+                }
+                catch (RpcException error)
+                {
+                    ResendMode next = _slot.OnFailure(error.Status.Detail, attempt.MayBeDuplicate);
+                    if (next == ResendMode.ByRetryDecision)
+                        throw;
+                    if (next == ResendMode.WithoutSession)
+                        throw new NoSessionException();
+                }
+            }
+        }
+
+        public void LeaveSession() => _slot.Release();
+    }
+}

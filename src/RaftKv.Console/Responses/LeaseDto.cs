@@ -1,0 +1,49 @@
+using System.Globalization;
+
+namespace RaftKv.WebConsole.Responses;
+
+/// <summary>A lease and its attached keys.</summary>
+internal sealed class LeaseDto
+{
+    public required string Id { get; init; }
+
+    /// <summary>The member whose process uses the lease for a lock, election or semaphore. Null for a client's lease, and for other uses.</summary>
+    public required InstanceDto? Instance { get; init; }
+
+    public required double Seconds { get; init; }
+
+    public required double SecondsLeft { get; init; }
+
+    public required int KeyCount { get; init; }
+
+    /// <summary>The first keys.</summary>
+    public required IReadOnlyList<DisplayBytes> Keys { get; init; }
+
+    /// <summary>Formats a lease ID in hexadecimal, as in etcd's tools and in lock keys.</summary>
+    public static string FormatId(long lease) => lease.ToString("x", CultureInfo.InvariantCulture);
+}
+
+/// <summary>The holders and waiters of one lock, election or semaphore.</summary>
+internal sealed class WaitQueueDto
+{
+    public required DisplayBytes Name { get; init; }
+
+    public required IReadOnlyList<ContenderDto> Places { get; init; }
+}
+
+/// <summary>A holder or a waiter, with the value that it wrote.</summary>
+internal sealed record ContenderDto(DisplayBytes Key, DisplayBytes Value, string Lease, long FencingToken, bool Holds, InstanceDto? Instance);
+
+/// <summary>A process of the application.</summary>
+internal sealed record InstanceDto(string Member, string Host, int Process);
+
+/// <summary>The leases, and the locks, elections and semaphores that use them.</summary>
+internal sealed class LeasesResponse
+{
+    /// <summary>The total number of leases, including those that are not listed.</summary>
+    public required int Count { get; init; }
+
+    public required IReadOnlyList<LeaseDto> Leases { get; init; }
+
+    public required IReadOnlyList<WaitQueueDto> Lines { get; init; }
+}

@@ -1,0 +1,92 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+
+namespace RaftKv.Etcd.Gateway;
+
+/// <summary>
+/// Enforces a call's <c>grpc-timeout</c> in code that runs before the gRPC library or instead of it. The time runs while the request is still
+/// arriving, because the client counts it from the start of the call.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "Dispose releases the source. The analyzer does not recognize that in a struct.")]
+internal readonly struct GrpcDeadline : IDisposable
+{
+    private const string Header = "grpc-timeout";
+
+    private readonly HttpContext _http;
+    private readonly TimeProvider _time;
+    private readonly CancellationTokenSource? _source;
+    private readonly CancellationTokenRegistration _aborted;
+    private readonly TimeSpan _timeout;
+    private readonly long _start;
+
+    public GrpcDeadline(HttpContext http, TimeProvider time)
+    {
+        (_http, _time) = (http, time);
+        // The gRPC library treats a timeout of zero as no timeout.
+        if (GatewayContext.Timeout(http.Request.Headers) is not { Ticks: > 0 } timeout)
+            return;
+        (_timeout, _start) = (timeout, time.GetTimestamp());
+        _source = new CancellationTokenSource(timeout, time);
+        _aborted = http.RequestAborted.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
+    }
+
+    /// <summary>The remaining time; null if the call has no deadline.</summary>
+    public TimeSpan? Remaining => _source is null ? null : TimeSpan.FromTicks(Math.Max(0, (_timeout - _time.GetElapsedTime(_start)).Ticks));
+
+    /// <summary>Whether the deadline has passed. This reads the clock, because the timer fires late on a busy server.</summary>
+    public bool HasPassed => Remaining == TimeSpan.Zero;
+
+    /// <summary>Canceled at the deadline, or when the client disconnects.</summary>
+    public CancellationToken CallToken => _source?.Token ?? _http.RequestAborted;
+
+    /// <summary>The token for reading the request. It covers only the deadline, because a read fails anyway when the client disconnects.</summary>
+    public CancellationToken ReadToken => _source?.Token ?? CancellationToken.None;
+
+    /// <summary>
+    /// Prepares the call for the next handler, which starts its own timer. It writes the remaining time to the header, as a proxy does.
+    /// </summary>
+    /// <returns>False if the deadline has passed. The call has then been ended.</returns>
+    public bool TryPropagate()
+    {
+        if (Remaining is not { } remaining)
+            return true;
+        if (remaining == TimeSpan.Zero)
+        {
+            SendDeadlineExceeded();
+            return false;
+        }
+        if (_timeout - remaining >= TimeSpan.FromMilliseconds(1))
+        {
+            // The header has at most eight digits.
+            (double count, char unit) = remaining.Days == 0 ? (remaining.TotalMilliseconds, 'm') : (remaining.TotalSeconds, 'S');
+            _http.Request.Headers[Header] = string.Create(CultureInfo.InvariantCulture, $"{Math.Ceiling(count)}{unit}");
+        }
+        return true;
+    }
+
+    /// <summary>Ends a call whose request could not be read, because the deadline passed or the connection failed.</summary>
+    public void FailUnreadRequest()
+    {
+        if (_source is { IsCancellationRequested: true } && !_http.RequestAborted.IsCancellationRequested)
+            SendDeadlineExceeded();
+        else
+            _http.Abort();
+    }
+
+    public void Dispose()
+    {
+        _aborted.Dispose();
+        _source?.Dispose();
+    }
+
+    // Ends the call with the same response that the gRPC library sends when a deadline is exceeded.
+    private void SendDeadlineExceeded()
+    {
+        HttpResponse response = _http.Response;
+        response.ContentType = "application/grpc";
+        response.Headers.GrpcStatus = StatusCode.DeadlineExceeded.ToString("D");
+        response.Headers.GrpcMessage = "Deadline Exceeded";
+    }
+}

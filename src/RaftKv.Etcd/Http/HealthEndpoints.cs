@@ -1,0 +1,119 @@
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Members;
+using RaftKv.Etcd.Telemetry;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Http;
+
+/// <summary>Serves <c>/version</c>, <c>/health</c>, <c>/livez</c> and <c>/readyz</c>.</summary>
+internal sealed class HealthEndpoints(
+    KeyValueStore store, MemberRegistry members, MemberAlarms alarms, EtcdMetrics metrics, IOptions<EtcdApiOptions> options)
+{
+    private const string Serializable = "serializable_read";
+    private const string Linearizable = "linearizable_read";
+    private const string Corruption = "data_corruption";
+    private const string NonLearner = "non_learner";
+
+    private static readonly KeyRange ProbeKey = KeyRange.Single(new byte[1]);
+    private static readonly string[] LivenessChecks = [Serializable];
+    private static readonly string[] ReadinessChecks = [Corruption, Serializable, Linearizable, NonLearner];
+
+    public void Map(IEndpointRouteBuilder endpoints)
+    {
+        endpoints.Map("/version", context => Get(context, VersionAsync));
+        endpoints.Map("/health", context => Get(context, HealthAsync));
+        endpoints.Map("/livez/{check?}", context => Get(context, http => CheckAsync(http, LivenessChecks)));
+        endpoints.Map("/readyz/{check?}", context => Get(context, http => CheckAsync(http, ReadinessChecks)));
+    }
+
+    private static Task Get(HttpContext context, Func<HttpContext, Task> handler)
+    {
+        if (HttpMethods.IsGet(context.Request.Method))
+            return handler(context);
+        context.Response.StatusCode = StatusCodes.Status405MethodNotAllowed;
+        context.Response.Headers.Allow = "GET";
+        return context.Response.WriteAsync("Method Not Allowed\n");
+    }
+
+    private Task VersionAsync(HttpContext context)
+    {
+        context.Response.ContentType = "application/json";
+        EtcdApiOptions api = options.Value;
+        string storage = api.StorageVersion.Length == 0 ? "" : $",\"storage\":\"{api.StorageVersion}\"";
+        return context.Response.WriteAsync($$"""{"etcdserver":"{{api.Version}}","etcdcluster":"{{api.ReportedVersion.ToString(2)}}.0"{{storage}}}""");
+    }
+
+    private async Task HealthAsync(HttpContext context)
+    {
+        bool isSerializable = context.Request.Query["serializable"] == "true";
+        string reason = "";
+        IEnumerable<string?> activeAlarms = alarms.Current.Select(alarm => alarm.Alarm.ToString().ToUpperInvariant());
+        if (activeAlarms.Except(context.Request.Query["exclude"]).FirstOrDefault() is { } raised)
+            reason = $"ALARM {raised}";
+        else if (!isSerializable && store.Leader is null)
+            reason = "RAFT NO LEADER";
+        else if (await TryReadAsync(isSerializable, context.RequestAborted).ConfigureAwait(false) is { } failure)
+            reason = "RANGE ERROR:" + failure;
+        context.Response.ContentType = "text/plain; charset=utf-8";
+        context.Response.StatusCode = reason.Length == 0 ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        metrics.RecordProbe(reason.Length == 0);
+        string health = reason.Length == 0 ? "true" : "false";
+        await context.Response.WriteAsync($$"""{"health":"{{health}}","reason":{{Quote(reason)}}}""").ConfigureAwait(false);
+    }
+
+    private async Task CheckAsync(HttpContext context, string[] checks)
+    {
+        string? requestedCheck = (string?)context.Request.RouteValues["check"];
+        if (requestedCheck is not null && !checks.Contains(requestedCheck))
+        {
+            context.Response.StatusCode = StatusCodes.Status404NotFound;
+            await context.Response.WriteAsync("404 page not found\n").ConfigureAwait(false);
+            return;
+        }
+        bool failed = false;
+        StringBuilder lines = new();
+        foreach (string check in checks.Where(check => (requestedCheck ?? check) == check && !context.Request.Query["exclude"].Contains(check)))
+        {
+            string? failure = await RunCheckAsync(check, context.RequestAborted).ConfigureAwait(false);
+            metrics.RecordProbe(checks == LivenessChecks ? "livez" : "readyz", check, failure is null);
+            failed |= failure is not null;
+            lines.Append(failure is null ? $"[+]{check} ok\n" : $"[-]{check} failed: {failure}\n");
+        }
+        context.Response.ContentType = "text/plain; charset=utf-8";
+        context.Response.StatusCode = failed ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK;
+        string details = failed || context.Request.Query.ContainsKey("verbose") ? lines.ToString() : "";
+        await context.Response.WriteAsync(details + (failed ? "" : "ok\n")).ConfigureAwait(false);
+    }
+
+    private async ValueTask<string?> RunCheckAsync(string check, CancellationToken cancellationToken) => check switch
+    {
+        Serializable => await TryReadAsync(isSerializable: true, cancellationToken).ConfigureAwait(false),
+        Linearizable => await TryReadAsync(isSerializable: false, cancellationToken).ConfigureAwait(false),
+        Corruption when alarms.Current.Any(alarm => alarm.Alarm == AlarmType.Corrupt) => "alarm activated: CORRUPT",
+        Corruption => store.Status.IsRebuilding ? "the store differs from the majority's and is being rebuilt" : null,
+        _ => members.IsLearner ? "the member is a learner" : store.Leader is null ? null : store.Status.NotReadyReason,
+    };
+
+    // Returns the error text, or null if the read succeeds.
+    private async ValueTask<string?> TryReadAsync(bool isSerializable, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await store.CountAsync(ProbeKey, new ReadOptions { Serializable = isSerializable }, cancellationToken).ConfigureAwait(false);
+            return null;
+        }
+        catch (Exception e) when (ErrorMap.Translate(e, isRead: true) is { } status)
+        {
+            return status.Detail;
+        }
+    }
+
+    private static string Quote(string text) => $"\"{JsonEncodedText.Encode(text, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"";
+}

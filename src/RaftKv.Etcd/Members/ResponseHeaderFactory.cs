@@ -1,0 +1,29 @@
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Members;
+
+/// <summary>Creates response headers.</summary>
+internal sealed class ResponseHeaderFactory(KeyValueStore store, MemberRegistry members)
+{
+    /// <summary>Creates a header with the given revision. Pass 0 to omit the revision, as etcd's cluster service does.</summary>
+    public ResponseHeader ForRevision(long revision) => new()
+    {
+        ClusterId = members.ClusterId,
+        MemberId = members.LocalId,
+        Revision = revision,
+        RaftTerm = (ulong)store.Status.Term.Value,
+    };
+
+    /// <summary>Creates a header with this member's latest revision.</summary>
+    public ResponseHeader Current()
+    {
+        KeyValueStoreStatus status = store.Status;
+        return new ResponseHeader
+        {
+            ClusterId = members.ClusterId,
+            MemberId = members.LocalId,
+            Revision = status.Revision,
+            RaftTerm = (ulong)status.Term.Value,
+        };
+    }
+}

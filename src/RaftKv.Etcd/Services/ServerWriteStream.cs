@@ -1,0 +1,159 @@
+using System.Diagnostics;
+using System.Threading.Channels;
+using Grpc.Core;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Memory;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Services;
+
+/// <summary>Serves one client's stream of writes. It starts each write on arrival, and sends the finished results in batches.</summary>
+/// <param name="requests">The client's messages.</param>
+/// <param name="responses">The messages to the client.</param>
+/// <param name="context">The stream's call.</param>
+/// <param name="memory">The memory pool for requests. The stream is not read while a message waits for memory.</param>
+/// <param name="time">The clock.</param>
+/// <param name="run">Runs a write, with its deadline.</param>
+internal sealed class ServerWriteStream(
+    IAsyncStreamReader<WriteBatch> requests, IServerStreamWriter<ResultBatch> responses, ServerCallContext context, MemoryPool memory,
+    TimeProvider time, Func<SessionWrite, DateTime, CancellationToken, Task<SessionResult>> run) : IDisposable
+{
+    private const int InFlightMax = 4096;
+
+    // A pending write uses about this many times its size in memory: as bytes, a message, a command, a proposal and the objects that await it.
+    private const int Copies = 12;
+    private const int WriteBytes = 1024;
+
+    private static readonly Status InvalidBatch = new(
+        StatusCode.InvalidArgument,
+        $"raftkv: a message has at most {SessionWrites.BatchWritesMax} writes and {SessionWrites.BatchBytesMax} bytes, and asks for no pairs");
+
+    // _window bounds this queue. Permits are released as results are sent, so the server stops reading from a client that reads no results.
+    private readonly Channel<SessionResult> _results = Channel.CreateUnbounded<SessionResult>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly SemaphoreSlim _window = new(InFlightMax);
+
+    // The number of batches in flight, plus one while the request stream is being read.
+    private int _running = 1;
+
+    /// <summary>
+    /// Serves the stream until the client closes it or the token is canceled. In both cases, the writes in flight still get their results.
+    /// </summary>
+    public async Task ServeAsync(CancellationToken stopping)
+    {
+        // The stream can last for days, so its writes must not become part of its trace.
+        Activity.Current = null;
+        await responses.WriteAsync(new ResultBatch(), CancellationToken.None).ConfigureAwait(false);
+        Task sending = SendAsync();
+        try
+        {
+            while (await requests.MoveNext(stopping).ConfigureAwait(false))
+                await BeginAsync(requests.Current, stopping).ConfigureAwait(false);
+        }
+        finally
+        {
+            DecrementRunning();
+            // Wait for all writes. They read the call's headers, which Kestrel reuses for another call once this one ends.
+            await sending.ConfigureAwait(false);
+        }
+    }
+
+    public void Dispose() => _window.Dispose();
+
+    private static SessionResult Failure(SessionWrite write, RpcException error) =>
+        new() { Id = write.Id, Failure = new WriteFailure { Code = (int)error.StatusCode, Message = error.Status.Detail } };
+
+    private async Task BeginAsync(WriteBatch batch, CancellationToken stopping)
+    {
+        int bytes = batch.CalculateSize();
+        if (batch.Writes.Count > SessionWrites.BatchWritesMax || bytes > SessionWrites.BatchBytesMax || batch.TimeoutMs < 0
+            || !batch.Writes.All(SessionWrites.HasSmallResponse))
+        {
+            throw InvalidBatch.Error();
+        }
+        for (int taken = 0; taken < batch.Writes.Count; taken++)
+            await _window.WaitAsync(stopping).ConfigureAwait(false);
+        TimeSpan? timeout = batch.TimeoutMs == 0 ? null : TimeSpan.FromMilliseconds(batch.TimeoutMs);
+        long cost = ((long)Copies * bytes) + (WriteBytes * batch.Writes.Count);
+        MemoryReservation? reservation = null;
+        try
+        {
+            // A single small batch skips the pool, so that it does not queue behind large requests. Small unary calls skip the pool too.
+            if (cost > CallMemory.SmallBytes || Volatile.Read(ref _running) > 1)
+                reservation = await memory.ReserveAsync(cost, CallMemory.WaitTimeout(timeout), stopping).ConfigureAwait(false);
+        }
+        catch (RpcException error)
+        {
+            foreach (SessionWrite write in batch.Writes)
+                _results.Writer.TryWrite(Failure(write, error));
+            return;
+        }
+        Interlocked.Increment(ref _running);
+        _ = RunAsync(batch, timeout, reservation);
+    }
+
+    private async Task RunAsync(WriteBatch batch, TimeSpan? timeout, MemoryReservation? reservation)
+    {
+        try
+        {
+            using CancellationTokenSource timeoutSource = new(timeout ?? Timeout.InfiniteTimeSpan, time);
+            using CancellationTokenRegistration onDisconnect =
+                context.CancellationToken.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), timeoutSource);
+            DateTime deadline = (time.GetUtcNow() + timeout)?.UtcDateTime ?? DateTime.MaxValue;
+            Task[] writes = new Task[batch.Writes.Count];
+            for (int index = 0; index < writes.Length; index++)
+                writes[index] = RunWriteAsync(batch.Writes[index], deadline, timeoutSource.Token);
+            await Task.WhenAll(writes).ConfigureAwait(false);
+        }
+        finally
+        {
+            reservation?.Dispose();
+            DecrementRunning();
+        }
+    }
+
+    private async Task RunWriteAsync(SessionWrite write, DateTime deadline, CancellationToken token)
+    {
+        try
+        {
+            _results.Writer.TryWrite(await run(write, deadline, token).ConfigureAwait(false));
+        }
+        catch (RpcException error)
+        {
+            _results.Writer.TryWrite(Failure(write, error));
+        }
+    }
+
+    private void DecrementRunning()
+    {
+        if (Interlocked.Decrement(ref _running) == 0)
+            _results.Writer.Complete();
+    }
+
+    // Completes only after the last write has finished, even if the client has disconnected.
+    private async Task SendAsync()
+    {
+        ResultBatch batch = new();
+        Task sent = Task.CompletedTask;
+        while (await _results.Reader.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false))
+        {
+            // Writes that share a flush complete together. Yield, so that their results join this batch.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            for (int bytes = 0; bytes < SessionWrites.BatchBytesMax && _results.Reader.TryRead(out SessionResult? result);)
+            {
+                batch.Results.Add(result);
+                bytes += result.CalculateSize();
+            }
+            if (sent.IsCompletedSuccessfully)
+                await (sent = WriteAsync(batch)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _window.Release(batch.Results.Count);
+            batch.Results.Clear();
+        }
+        await sent.ConfigureAwait(false);
+    }
+
+    private async Task WriteAsync(ResultBatch batch)
+    {
+        context.CancellationToken.ThrowIfCancellationRequested();
+        await responses.WriteAsync(batch, CancellationToken.None).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,114 @@
+using System.Security.Cryptography.X509Certificates;
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Gateway;
+using RaftKv.Etcd.Wire;
+using RaftKv.Etcd.Wire.Stored;
+using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
+
+namespace RaftKv.Etcd.Users;
+
+/// <summary>Checks the permissions of a call's user. While authentication is disabled, only confidential keys are protected.</summary>
+internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, ConfidentialAccess confidential, IOptions<EtcdApiOptions> options)
+{
+    private const string Bearer = "Bearer ";
+
+    // The user who opened a stream, captured when the stream was admitted. Checks use it instead of the call's credentials.
+    private User? _pinnedUser;
+
+    /// <summary>An object that is replaced whenever users, roles or the state of authentication change.</summary>
+    public object Version => auth.Current;
+
+    /// <summary>The name of the user that <see cref="Pin"/> captured, even if that user has been deleted since.</summary>
+    public string? PinnedName => _pinnedUser?.Name.ToStringUtf8();
+
+    /// <summary>Whether authentication is enabled.</summary>
+    public bool IsAuthEnabled => auth.Current.Enabled;
+
+    /// <summary>Requires an authenticated user.</summary>
+    public void RequireUser(ServerCallContext context)
+    {
+        AuthData data = auth.Current;
+        if (data.Enabled)
+            Authenticate(data, context);
+    }
+
+    /// <summary>Requires a user with the role root.</summary>
+    public void RequireRoot(ServerCallContext context)
+    {
+        AuthData data = auth.Current;
+        if (data.Enabled && !Authenticate(data, context).Roles.Contains(AuthStore.Root))
+            throw EtcdStatus.PermissionDenied.Error();
+    }
+
+    /// <summary>Requires a permission for a range of keys.</summary>
+    public void Require(ServerCallContext context, Kind permission, ByteString key, ByteString rangeEnd)
+    {
+        AuthData data = auth.Current;
+        if (!data.Enabled)
+            confidential.Require(context, key, rangeEnd);
+        else if (!Permissions.Allow(data, Authenticate(data, context), permission, key, rangeEnd))
+            throw EtcdStatus.PermissionDenied.Error();
+    }
+
+    /// <summary>Whether the caller is root, is the given user, or has the given role. Always true while authentication is disabled.</summary>
+    public bool IsRootOrMatches(ServerCallContext context, string? user, string? role)
+    {
+        AuthData data = auth.Current;
+        if (!data.Enabled)
+            return true;
+        User caller = Authenticate(data, context);
+        return caller.Roles.Contains(AuthStore.Root) || caller.Name.ToStringUtf8() == user || (role is not null && caller.Roles.Contains(role));
+    }
+
+    /// <summary>
+    /// Returns the checks for the rest of a stream. They fail once its user is deleted, has a new password or lacks the permission. As in etcd, they
+    /// do not fail because the stream's token has expired.
+    /// </summary>
+    public AccessChecker Pin(ServerCallContext context) => new(auth, tokens, confidential, options) { _pinnedUser = Identify(context) };
+
+    /// <summary>Returns the call's user, or null if it has none. A call that needs a user fails at its own check.</summary>
+    public User? Identify(ServerCallContext context)
+    {
+        try
+        {
+            return auth.Current is { Enabled: true } data ? Authenticate(data, context) : null;
+        }
+        catch (Exception e) when (e is RpcException or RaftKvException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Whether a call was rejected only because its token has expired.</summary>
+    public bool HasExpiredToken(ServerCallContext context) => TokenOf(context) is { } token && tokens.HasExpired(auth.Current, token);
+
+    private static string? TokenOf(ServerCallContext context) => (context.Header("token") ?? context.Header("authorization")) switch
+    {
+        null or "" => null,
+        var token => token.StartsWith(Bearer, StringComparison.Ordinal) ? token[Bearer.Length..] : token,
+    };
+
+    private User Authenticate(AuthData data, ServerCallContext context)
+    {
+        if (_pinnedUser is not null)
+        {
+            return data.Users.FirstOrDefault(user => user.Name == _pinnedUser.Name && user.Password == _pinnedUser.Password)
+                ?? throw EtcdStatus.InvalidToken.Error();
+        }
+        if (TokenOf(context) is { } token)
+        {
+            string name = tokens.Read(data, token) ?? throw EtcdStatus.InvalidToken.Error();
+            return AuthStore.FindUser(data, name) ?? throw EtcdStatus.InvalidToken.Error();
+        }
+        // Fall back to the common name of the client's certificate. This applies only to gRPC, not to the JSON gateway.
+        if (options.Value.TakesUsersFromCertificates && context.Header(GatewayContext.GatewayMarkerKey) is null
+            && context.Http().Connection.ClientCertificate?.GetNameInfo(X509NameType.SimpleName, forIssuer: false) is { Length: > 0 } commonName)
+        {
+            return AuthStore.FindUser(data, commonName) ?? throw EtcdStatus.PermissionDenied.Error();
+        }
+        throw EtcdStatus.UserEmpty.Error();
+    }
+}

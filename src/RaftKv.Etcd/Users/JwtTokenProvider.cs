@@ -1,0 +1,82 @@
+using System.Buffers.Text;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Wire.Stored;
+
+namespace RaftKv.Etcd.Users;
+
+/// <summary>JSON Web Tokens with etcd's claims: the user name, the auth revision and the expiry time.</summary>
+/// <remarks>
+/// Microsoft.IdentityModel.JsonWebTokens is not used. It supports native AOT, but it rejects HS secrets shorter than the hash, which etcd clusters
+/// use. It also lacks EdDSA, and the claims would still need custom checks. This class only splits the token, and .NET does all cryptography
+/// (<see cref="JwtSigner"/>). Tests check the same tokens against etcd.
+/// </remarks>
+internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : ITokenProvider
+{
+    private readonly JwtSigner _signer = new(options);
+
+    public string Issue(AuthData data, string user)
+    {
+        JsonObject header = new() { ["alg"] = _signer.Method, ["typ"] = "JWT" };
+        JsonObject claims = new()
+        {
+            ["exp"] = (time.GetUtcNow() + options.TimeToLive).ToUnixTimeSeconds(),
+            ["revision"] = data.Revision,
+            ["username"] = user,
+        };
+        string signed = $"{Encode(header)}.{Encode(claims)}";
+        byte[] signature = _signer.Sign(Encoding.ASCII.GetBytes(signed)) ?? throw EtcdStatus.InvalidToken.Error();
+        return $"{signed}.{Base64Url.EncodeToString(signature)}";
+    }
+
+    public string? Read(AuthData data, string token)
+    {
+        using JsonDocument? document = VerifyAndParse(token);
+        if (document?.RootElement is not { ValueKind: JsonValueKind.Object } claims)
+            return null;
+        long now = time.GetUtcNow().ToUnixTimeSeconds();
+        // A non-numeric claim is NaN, which fails every comparison.
+        bool isValidNow = (Number(claims, "exp") ?? double.PositiveInfinity) > now && Math.Floor(Number(claims, "nbf") ?? now) <= now;
+        if (!isValidNow || Number(claims, "revision") is not (>= 0 and var revision)
+            || !claims.TryGetProperty("username", out JsonElement user) || user.ValueKind != JsonValueKind.String)
+            return null;
+        // If users or roles changed after the token was issued, this error makes the client log in again.
+        return revision < data.Revision ? throw EtcdStatus.AuthRevisionOld.Error() : user.GetString();
+    }
+
+    public bool HasExpired(AuthData data, string token)
+    {
+        using JsonDocument? document = VerifyAndParse(token);
+        return document?.RootElement is { ValueKind: JsonValueKind.Object } claims && Number(claims, "exp") <= time.GetUtcNow().ToUnixTimeSeconds();
+    }
+
+    // Returns the token's claims, or null if its signature is invalid.
+    private JsonDocument? VerifyAndParse(string token)
+    {
+        if (token.Split('.') is not [var head, var claims, var signature])
+            return null;
+        try
+        {
+            // Verify the signature before parsing anything. Always use the configured algorithm, never the one in the token's header.
+            if (!_signer.Verify(Encoding.ASCII.GetBytes($"{head}.{claims}"), Base64Url.DecodeFromChars(signature)))
+                return null;
+            using JsonDocument header = JsonDocument.Parse(Base64Url.DecodeFromChars(head));
+            return header.RootElement.TryGetProperty("alg", out JsonElement method) && method.ValueEquals(_signer.Method)
+                ? JsonDocument.Parse(Base64Url.DecodeFromChars(claims))
+                : null;
+        }
+        catch (Exception e) when (e is FormatException or JsonException or InvalidOperationException)
+        {
+            return null;
+        }
+    }
+
+    // Returns null for a missing claim, and NaN for a non-numeric one.
+    private static double? Number(JsonElement claims, string name) => !claims.TryGetProperty(name, out JsonElement claim)
+        ? null
+        : claim.ValueKind == JsonValueKind.Number && claim.TryGetDouble(out double number) ? number : double.NaN;
+
+    private static string Encode(JsonObject part) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(part.ToJsonString()));
+}

@@ -1,0 +1,76 @@
+using System.Buffers.Text;
+using System.Collections.Concurrent;
+using System.Security.Cryptography;
+using Google.Protobuf;
+using RaftKv.Etcd.Wire;
+using RaftKv.Etcd.Wire.Stored;
+
+namespace RaftKv.Etcd.Users;
+
+/// <summary>
+/// Tokens that are signed with a cluster secret, so that any member can verify them. A token becomes invalid when the user's password changes, or
+/// when it is idle for too long. Each member tracks the last use separately.
+/// </summary>
+internal sealed class SimpleTokenProvider(TimeSpan timeToLive, TimeProvider time) : ITokenProvider
+{
+    private const int TrackedTokensMax = 100_000;
+
+    private readonly ConcurrentDictionary<string, DateTimeOffset> _lastUsedAt = [];
+
+    public string Issue(AuthData data, string user)
+    {
+        Token token = new() { User = user, IssuedAt = time.GetUtcNow().ToUnixTimeMilliseconds(), Stamp = Stamp(data, user) };
+        byte[] body = token.ToByteArray();
+        return $"{Base64Url.EncodeToString(body)}.{Base64Url.EncodeToString(Sign(data, body))}";
+    }
+
+    public string? Read(AuthData data, string token)
+    {
+        if (VerifyAndParse(data, token) is not { } parsed || IsRevoked(data, parsed))
+            return null;
+        DateTimeOffset now = time.GetUtcNow();
+        DateTimeOffset last = _lastUsedAt.TryGetValue(token, out DateTimeOffset used)
+            ? used
+            : DateTimeOffset.FromUnixTimeMilliseconds(parsed.IssuedAt);
+        if (now - last > timeToLive)
+        {
+            _lastUsedAt.TryRemove(token, out _);
+            return null;
+        }
+        // Bound the memory. After this, each token's idle time counts from when it was issued.
+        if (_lastUsedAt.Count > TrackedTokensMax)
+            _lastUsedAt.Clear();
+        _lastUsedAt[token] = now;
+        return parsed.User;
+    }
+
+    public bool HasExpired(AuthData data, string token) => VerifyAndParse(data, token) is { } parsed && !IsRevoked(data, parsed);
+
+    private static bool IsRevoked(AuthData data, Token token) =>
+        AuthStore.FindUser(data, token.User) is null || token.Stamp != Stamp(data, token.User);
+
+    private static Token? VerifyAndParse(AuthData data, string token)
+    {
+        string[] parts = token.Split('.');
+        // No token is valid until the cluster has a secret.
+        if (parts.Length != 2 || data.Secret.IsEmpty)
+            return null;
+        try
+        {
+            byte[] body = Base64Url.DecodeFromChars(parts[0]);
+            return CryptographicOperations.FixedTimeEquals(Sign(data, body), Base64Url.DecodeFromChars(parts[1]))
+                ? Token.Parser.ParseFrom(body)
+                : null;
+        }
+        catch (Exception e) when (e is FormatException or InvalidProtocolBufferException)
+        {
+            return null;
+        }
+    }
+
+    private static byte[] Sign(AuthData data, byte[] body) => HMACSHA256.HashData(data.Secret.Span, body);
+
+    // The stamp changes with the password, which invalidates the user's tokens.
+    private static ByteString Stamp(AuthData data, string user) =>
+        AuthStore.FindUser(data, user) is { } found ? ByteString.CopyFrom(SHA256.HashData(found.Password.Span), 0, 8) : ByteString.Empty;
+}

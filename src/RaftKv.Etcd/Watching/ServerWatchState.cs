@@ -1,0 +1,16 @@
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Watching;
+
+/// <summary>A watch's permission, and its options for progress notifications and fragments.</summary>
+internal sealed class ServerWatchState(WatchCreateRequest request, WatchPermission permission)
+{
+    public WatchPermission Permission => permission;
+
+    public bool WantsProgress { get; } = request.ProgressNotify;
+
+    public bool AcceptsFragments { get; } = request.Fragment;
+
+    /// <summary>Whether the watch has received events since the last periodic progress report.</summary>
+    public bool HadEvents { get; set; }
+}

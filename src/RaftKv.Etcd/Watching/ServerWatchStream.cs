@@ -1,0 +1,304 @@
+using Google.Protobuf;
+using Grpc.Core;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Members;
+using RaftKv.Etcd.Wire;
+using RaftKv.Watch;
+
+namespace RaftKv.Etcd.Watching;
+
+/// <summary>
+/// Serves one client's stream and all its watches. Events are never queued: the next ones are read only after the connection has accepted the
+/// previous ones.
+/// </summary>
+/// <param name="store">The store.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="responses">The stream to the client.</param>
+/// <param name="memory">Reserves memory for large batches.</param>
+/// <param name="fragmentBytes">The size above which a response is split, if its watch accepts fragments.</param>
+/// <param name="permissionOf">Creates the permission check of a watch. A denied watch does not end its stream.</param>
+internal sealed class ServerWatchStream(
+    KeyValueStore store, ResponseHeaderFactory headers, IServerStreamWriter<WatchResponse> responses, WatchMemory memory, int fragmentBytes,
+    Func<WatchCreateRequest, WatchPermission> permissionOf) : IDisposable
+{
+    // Buffered responses are flushed when they exceed this size.
+    private const int UnsentBytesMax = 64 * 1024;
+
+    // Limits a turn, so that a steady flow of events cannot starve the client's requests.
+    private const int NotificationsPerPass = 1024;
+
+    private const long AllWatches = -1;
+
+    private static readonly TimeSpan SlowThreshold = TimeSpan.FromMilliseconds(100);
+    private static readonly ByteString FirstKey = ByteString.CopyFrom(0);
+    private static readonly WriteOptions Buffered = new(WriteFlags.BufferHint);
+
+    private readonly WatchSet _watches = store.OpenWatches();
+
+    // Guards writing to the stream, and the fields below.
+    private readonly SemaphoreSlim _writeLock = new(1);
+    private readonly Dictionary<long, ServerWatchState> _states = [];
+    private ResponseHeader? _header;
+    private int _unsentBytes;
+    private long _nextId;
+    private bool _isProgressRequested;
+    private bool _isReportDue;
+
+    // The timestamp since which the stream has continuously had events to send, or 0 if it is idle.
+    private long _behindSince;
+
+    /// <summary>Returns the number of watches, and whether the stream has lagged for more than 100 ms. Thread-safe.</summary>
+    public (int Watches, bool IsSlow) GetStats() =>
+        (_states.Count, Volatile.Read(ref _behindSince) is not 0 and var since && TimeProvider.System.GetElapsedTime(since) > SlowThreshold);
+
+    /// <summary>Sends the events of all watches until the client disconnects.</summary>
+    public async Task SendLoopAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            Task ready = _watches.WaitAsync(cancellationToken);
+            if (!ready.IsCompleted)
+                Volatile.Write(ref _behindSince, 0);
+            await ready.ConfigureAwait(false);
+            if (_behindSince == 0)
+                Volatile.Write(ref _behindSince, TimeProvider.System.GetTimestamp());
+            await memory.BeginAsync(cancellationToken).ConfigureAwait(false);
+            try
+            {
+                await RunLockedAsync(SendEventsAsync, cancellationToken).ConfigureAwait(false);
+            }
+            finally
+            {
+                memory.End();
+            }
+        }
+    }
+
+    /// <summary>Handles a create, cancel or progress request.</summary>
+    public Task HandleAsync(WatchRequest request, CancellationToken cancellationToken) => RunLockedAsync(
+        token => request.RequestUnionCase switch
+        {
+            WatchRequest.RequestUnionOneofCase.CreateRequest => CreateAsync(request.CreateRequest, token),
+            WatchRequest.RequestUnionOneofCase.CancelRequest => CancelAsync(request.CancelRequest.WatchId, token),
+            WatchRequest.RequestUnionOneofCase.ProgressRequest => ReportAsync(isRequested: true, token),
+            _ => Task.CompletedTask,
+        },
+        cancellationToken);
+
+    /// <summary>Sends a progress notification to each watch that requested them and has had no events since the last call.</summary>
+    public Task ReportEachAsync(CancellationToken cancellationToken) =>
+        RunLockedAsync(token => ReportAsync(isRequested: false, token), cancellationToken);
+
+    /// <summary>Sends one progress notification for all watches, as if the client had requested it.</summary>
+    public Task ReportAllAsync(CancellationToken cancellationToken) =>
+        RunLockedAsync(token => ReportAsync(isRequested: true, token), cancellationToken);
+
+    public void Dispose()
+    {
+        _watches.Dispose();
+        _writeLock.Dispose();
+    }
+
+    private async Task RunLockedAsync(Func<CancellationToken, Task> action, CancellationToken cancellationToken)
+    {
+        await _writeLock.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await action(cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            _writeLock.Release();
+        }
+    }
+
+    private async Task SendEventsAsync(CancellationToken cancellationToken)
+    {
+        // Watches of the same keys share a batch, so they can share one response object. A completed write no longer references its message.
+        (WatchBatch? Batch, WatchResponse? Response, int Bytes) cached = default;
+        memory.TryRead(_watches, out WatchNews? next);
+        for (int count = 1; next is { } notification; count++)
+        {
+            // Check the permission after reading, so that an event written after the permission was revoked is never sent.
+            ServerWatchState state = _states[notification.Id];
+            string? denial = state.Permission.FindDenial();
+            if (denial is not null)
+                _watches.Remove(notification.Id);
+            // Read one ahead, because the last write must flush.
+            next = null;
+            bool isLast = count == NotificationsPerPass || !memory.TryRead(_watches, out next);
+            // Report progress before canceling. A client that logs in again resumes from its last progress, which for an idle watch may be compacted
+            // by now.
+            if (denial is not null && notification.Batch?.Events is [var first, ..])
+            {
+                await WriteAsync(
+                    new() { Header = Header(first.Revision - 1), WatchId = notification.Id }, false, cancellationToken).ConfigureAwait(false);
+            }
+            if (denial is not null || notification.Batch is not { } batch)
+            {
+                await WriteAsync(End(notification, denial), isLast, cancellationToken).ConfigureAwait(false);
+                continue;
+            }
+            if (cached.Response is null || batch != cached.Batch)
+            {
+                WatchResponse response = Response(batch);
+                cached = (batch, response, response.CalculateSize());
+            }
+            cached.Response.WatchId = notification.Id;
+            state.HadEvents = true;
+            await (state.AcceptsFragments && cached.Bytes > fragmentBytes
+                ? WriteFragmentsAsync(cached.Response, cancellationToken)
+                : WriteAsync(cached.Response, cached.Bytes, isLast, cancellationToken)).ConfigureAwait(false);
+        }
+        await SendProgressAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    private async Task CreateAsync(WatchCreateRequest request, CancellationToken cancellationToken)
+    {
+        if (request.Key.IsEmpty)
+            request.Key = FirstKey;
+        ResponseHeader header = headers.Current();
+        long id = request.WatchId == 0 ? NextFreeId() : request.WatchId;
+        WatchPermission permission = permissionOf(request);
+        string? refusal = permission.FindDenial() ?? Validate(request) ?? Add(id, request, permission, header.Revision + 1);
+        WatchResponse response = refusal is null
+            ? new WatchResponse { Header = header, WatchId = id, Created = true }
+            : new WatchResponse { Header = header, WatchId = -1, Created = true, Canceled = true, CancelReason = refusal };
+        await WriteAsync(response, isLast: true, cancellationToken).ConfigureAwait(false);
+    }
+
+    private string? Validate(WatchCreateRequest request)
+    {
+        if (request.StartRevision < 0)
+            return EtcdStatus.Compacted.Detail;
+        bool isUnbounded = request.RangeEnd.Length == 1 && request.RangeEnd[0] == 0;
+        if (!request.RangeEnd.IsEmpty && !isUnbounded && request.Key.Span.SequenceCompareTo(request.RangeEnd.Span) >= 0)
+            return "mvcc: watcher range is empty";
+        return request.WatchId != 0 && _states.ContainsKey(request.WatchId)
+            ? "mvcc: duplicate watch ID provided on the WatchStream"
+            : null;
+    }
+
+    private string? Add(long id, WatchCreateRequest request, WatchPermission permission, long next)
+    {
+        WatchOptions options = new()
+        {
+            FromRevision = request.StartRevision == 0 ? next : request.StartRevision,
+            IncludePrevious = request.PrevKv,
+            BatchBytesMax = memory.BatchBytes,
+            ExcludePuts = request.Filters.Contains(WatchCreateRequest.Types.FilterType.Noput),
+            ExcludeDeletes = request.Filters.Contains(WatchCreateRequest.Types.FilterType.Nodelete),
+        };
+        try
+        {
+            _watches.Add(id, WireConverter.Range(request.Key, request.RangeEnd), options);
+        }
+        catch (InvalidRequestException e)
+        {
+            return e.Message;
+        }
+        _states.Add(id, new ServerWatchState(request, permission));
+        return null;
+    }
+
+    private long NextFreeId()
+    {
+        while (_states.ContainsKey(_nextId))
+            _nextId++;
+        return _nextId++;
+    }
+
+    private async Task CancelAsync(long id, CancellationToken cancellationToken)
+    {
+        if (!_states.Remove(id))
+            return;
+        _watches.Remove(id);
+        await WriteAsync(new WatchResponse { Header = headers.Current(), WatchId = id, Canceled = true }, isLast: true, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    private Task ReportAsync(bool isRequested, CancellationToken cancellationToken)
+    {
+        _isProgressRequested |= isRequested && _states.Count > 0;
+        _isReportDue |= !isRequested;
+        return SendProgressAsync(cancellationToken);
+    }
+
+    // As in etcd, progress is reported only after all watches have caught up.
+    private async Task SendProgressAsync(CancellationToken cancellationToken)
+    {
+        if ((!_isProgressRequested && !_isReportDue) || !_watches.TryGetProgress(out long revision))
+            return;
+        List<long> watchIds = _isProgressRequested ? [AllWatches] : [];
+        foreach ((long id, ServerWatchState state) in _isReportDue ? _states : [])
+        {
+            if (state is { WantsProgress: true, HadEvents: false })
+                watchIds.Add(id);
+            state.HadEvents = false;
+        }
+        _isProgressRequested = _isReportDue = false;
+        foreach (long id in watchIds)
+        {
+            await WriteAsync(
+                new WatchResponse { Header = Header(revision), WatchId = id }, id == watchIds[^1], cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private WatchResponse End(WatchNews notification, string? denial)
+    {
+        _states.Remove(notification.Id);
+        if (denial is not null)
+            return new WatchResponse { Header = headers.Current(), WatchId = notification.Id, Canceled = true, CancelReason = denial };
+        // etcd sends no revision in this header.
+        return new WatchResponse
+        {
+            Header = headers.ForRevision(0),
+            WatchId = notification.Id,
+            Canceled = true,
+            CompactRevision = notification.Ended!.CompactedRevision,
+        };
+    }
+
+    private WatchResponse Response(WatchBatch batch)
+    {
+        WatchResponse response = new() { Header = Header(batch.Revision) };
+        foreach (WatchEvent change in batch.Events)
+            response.Events.Add(WireConverter.Event(change));
+        return response;
+    }
+
+    private async Task WriteFragmentsAsync(WatchResponse response, CancellationToken cancellationToken)
+    {
+        WatchResponse part = new() { Header = response.Header, WatchId = response.WatchId };
+        int bytes = 0;
+        foreach (Event change in response.Events)
+        {
+            int size = change.CalculateSize();
+            if (part.Events.Count > 0 && bytes + size > fragmentBytes)
+            {
+                part.Fragment = true;
+                await WriteAsync(part, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
+                (part, bytes) = (new WatchResponse { Header = response.Header, WatchId = response.WatchId }, 0);
+            }
+            part.Events.Add(change);
+            bytes += size;
+        }
+        await WriteAsync(part, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
+    }
+
+    // Cached, because many watches report the same revision.
+    private ResponseHeader Header(long revision) => _header?.Revision == revision ? _header : _header = headers.ForRevision(revision);
+
+    private Task WriteAsync(WatchResponse response, bool isLast, CancellationToken cancellationToken) =>
+        WriteAsync(response, response.CalculateSize(), isLast, cancellationToken);
+
+    // Only a write that flushes can block, so only that write needs the cancellation token.
+    private Task WriteAsync(WatchResponse response, int bytes, bool isLast, CancellationToken cancellationToken)
+    {
+        _unsentBytes += bytes;
+        bool shouldFlush = isLast || _unsentBytes > UnsentBytesMax;
+        responses.WriteOptions = shouldFlush ? WriteOptions.Default : Buffered;
+        _unsentBytes = shouldFlush ? 0 : _unsentBytes;
+        return responses.WriteAsync(response, shouldFlush ? cancellationToken : CancellationToken.None);
+    }
+}

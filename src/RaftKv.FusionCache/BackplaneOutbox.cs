@@ -1,0 +1,70 @@
+using ZiggyCreatures.Caching.Fusion.Backplane;
+
+namespace RaftKv.Caching;
+
+/// <summary>Sends notifications, and keeps those that fail for a later attempt. The other replicas then lose only the entries that changed.</summary>
+/// <param name="put">Writes a value to the backplane's key.</param>
+internal sealed class BackplaneOutbox(Func<byte[], Task> put)
+{
+    // With more unsent notifications than this, one empty notification replaces them all. It makes every replica reset its in-memory copies.
+    private const int UnsentMax = 10_000;
+    private const int ConcurrentPutsMax = 64;
+
+    private readonly Dictionary<(string? Key, BackplaneMessageAction Action), BackplaneMessage> _unsent = [];
+    private bool _hasOverflowed;
+
+    public async Task SendAsync(BackplaneMessage message)
+    {
+        try
+        {
+            await put(BackplaneMessage.ToByteArray(message)).ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            lock (_unsent)
+            {
+                // Fall back to a reset of all replicas. An invalid request, such as one with a huge cache key, would fail on every retry.
+                if (_unsent.Count >= UnsentMax || failure is InvalidRequestException)
+                    _hasOverflowed = true;
+                else if (!(_unsent.GetValueOrDefault((message.CacheKey, message.Action))?.Timestamp > message.Timestamp))
+                    _unsent[(message.CacheKey, message.Action)] = message;
+            }
+            throw;
+        }
+    }
+
+    /// <summary>Sends the failed notifications again. Throws if that fails too, and then keeps the rest. Calls must not overlap.</summary>
+    public async Task ResendAsync()
+    {
+        while (TakeBatch(out bool hasOverflowed) is var batch && (hasOverflowed || batch.Length > 0))
+            await (hasOverflowed ? SendResetAsync() : Task.WhenAll(batch.Select(SendAsync))).ConfigureAwait(false);
+    }
+
+    private BackplaneMessage[] TakeBatch(out bool hasOverflowed)
+    {
+        lock (_unsent)
+        {
+            (hasOverflowed, _hasOverflowed) = (_hasOverflowed, false);
+            if (hasOverflowed)
+                _unsent.Clear();
+            BackplaneMessage[] batch = [.. _unsent.Values.Take(ConcurrentPutsMax)];
+            foreach (BackplaneMessage message in batch)
+                _unsent.Remove((message.CacheKey, message.Action));
+            return batch;
+        }
+    }
+
+    private async Task SendResetAsync()
+    {
+        try
+        {
+            await put([]).ConfigureAwait(false);
+        }
+        catch
+        {
+            lock (_unsent)
+                _hasOverflowed = true;
+            throw;
+        }
+    }
+}

@@ -1,0 +1,36 @@
+using Medallion.Threading;
+using RaftKv.Coordination;
+
+namespace RaftKv.Hosting.Locks;
+
+/// <summary>The handle of an acquired lock or semaphore. Releasing it does not cancel <see cref="HandleLostToken"/>.</summary>
+internal sealed class LockAdapterHandle : IDistributedSynchronizationHandle
+{
+    private readonly Hold _hold;
+    private readonly CancellationTokenSource _lost = new();
+    private readonly CancellationTokenRegistration _lostRegistration;
+
+    public LockAdapterHandle(Hold hold)
+    {
+        _hold = hold;
+        _lostRegistration = hold.Lost.UnsafeRegister(static lost => ((CancellationTokenSource)lost!).Cancel(), _lost);
+    }
+
+    // As with DistributedLock's own providers, a handle that is garbage collected releases its lock. Code that kept only the token sees it canceled.
+    ~LockAdapterHandle() => ThreadPool.UnsafeQueueUserWorkItem(static hold => _ = hold.DisposeAsync().AsTask(), _hold, preferLocal: false);
+
+    public CancellationToken HandleLostToken => _lost.Token;
+
+    public void Dispose()
+    {
+        GC.SuppressFinalize(this);
+        DisposeAsync().AsTask().GetAwaiter().GetResult();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        GC.SuppressFinalize(this);
+        _lostRegistration.Unregister();
+        await _hold.DisposeAsync().InPlace();
+    }
+}

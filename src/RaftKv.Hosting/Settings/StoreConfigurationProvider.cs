@@ -1,0 +1,49 @@
+using Microsoft.Extensions.Configuration;
+
+namespace RaftKv.Hosting.Settings;
+
+/// <summary>The configuration provider for settings in the store. It is empty until the store is open.</summary>
+internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfigurationSource
+{
+    private volatile TrialSettings? _trial;
+
+    public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
+
+    public override bool TryGet(string key, out string? value) =>
+        ThreadTrial is { } trial ? trial.TryGet(key, out value) : base.TryGet(key, out value);
+
+    public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) =>
+        ThreadTrial is { } trial ? trial.GetChildKeys(earlierKeys, parentPath) : base.GetChildKeys(earlierKeys, parentPath);
+
+    /// <summary>Replaces the settings and notifies the change listeners. Exceptions from listeners propagate.</summary>
+    public void Publish(IReadOnlyDictionary<string, string?> settings)
+    {
+        Data = Copy(settings);
+        OnReload();
+    }
+
+    /// <summary>Runs a function with trial settings. Only the calling thread sees them, and listeners are not notified.</summary>
+    public T RunWithTrial<T>(IReadOnlyDictionary<string, string?> settings, Func<T> read)
+    {
+        _trial = new TrialSettings(settings);
+        try
+        {
+            return read();
+        }
+        finally
+        {
+            _trial = null;
+        }
+    }
+
+    private TrialSettings? ThreadTrial => _trial is { } trial && trial.Thread == Environment.CurrentManagedThreadId ? trial : null;
+
+    private static Dictionary<string, string?> Copy(IReadOnlyDictionary<string, string?> settings) => new(settings, StringComparer.OrdinalIgnoreCase);
+
+    private sealed class TrialSettings : ConfigurationProvider
+    {
+        public TrialSettings(IReadOnlyDictionary<string, string?> settings) => Data = Copy(settings);
+
+        public int Thread { get; } = Environment.CurrentManagedThreadId;
+    }
+}

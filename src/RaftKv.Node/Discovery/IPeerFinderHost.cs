@@ -1,0 +1,52 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Discovery;
+
+/// <summary>
+/// The environment of a <see cref="PeerFinder"/>, which is real in a node and simulated in tests. No method may call back into the finder.
+/// </summary>
+internal interface IPeerFinderHost
+{
+    /// <summary>A recent Raft status of the node.</summary>
+    RaftStatus Status { get; }
+
+    /// <summary>Whether the log or the state is being repaired, so that <see cref="Status"/> may show less than the node has.</summary>
+    bool IsRepairing { get; }
+
+    /// <summary>Whether a configuration with an identity is known to be committed.</summary>
+    bool HasCommittedIdentity { get; }
+
+    /// <summary>The node's incarnation.</summary>
+    long Incarnation { get; }
+
+    /// <summary>Whether a connection to a peer is open.</summary>
+    bool IsConnected(NodeId peer);
+
+    /// <summary>Starts a discovery lookup, which ends with <see cref="PeerFinder.OnLookupCompleted"/>.</summary>
+    void LookUp();
+
+    /// <summary>Probes an address. Ends with <see cref="PeerFinder.OnProbeResponse"/> or <see cref="PeerFinder.OnProbeFailed"/>.</summary>
+    void SendProbe(string address, PeerReport request);
+
+    /// <summary>Durably stores a report with its bootstrap proposal, replacing the previous one.</summary>
+    void Bind(PeerReport report);
+
+    /// <summary>Starts an empty log with the agreed configuration.</summary>
+    void Bootstrap(Configuration proposal);
+
+    /// <summary>Submits a membership change to the local driver. Ends with <see cref="PeerFinder.ChangeEnded"/>.</summary>
+    void Change(MembershipChange change);
+
+    /// <summary>Replaces the peers of the transport.</summary>
+    void Connect(IReadOnlyDictionary<NodeId, string> peers);
+
+    /// <summary>Writes a line to the log.</summary>
+    void Log(DiscoveryEvent kind, string message);
+
+    /// <summary>Probes have shown two nodes of different clusters. Called for each probe that shows it.</summary>
+    void ReportClusterMismatch(PeerReport first, PeerReport other);
+
+    /// <summary>A probe has shown another process with this node's ID. Called for each probe that shows it.</summary>
+    void ReportDuplicate(PeerReport other);
+}

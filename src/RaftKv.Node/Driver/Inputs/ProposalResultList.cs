@@ -1,0 +1,15 @@
+namespace RaftKv.Node.Driver;
+
+/// <summary>A pooled list that carries proposal results from the state machine to the driver.</summary>
+internal sealed class ProposalResultList : List<ProposalAnswer>
+{
+    private const int PooledCapacityMax = 4096;
+
+    /// <summary>Returns the list to the pool. The caller must not use it afterwards.</summary>
+    public void Release()
+    {
+        Clear();
+        if (Capacity <= PooledCapacityMax)
+            SharedPool<ProposalResultList>.Return(this);
+    }
+}

@@ -1,0 +1,52 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>Passes the core's events to the parts of the driver.</summary>
+internal sealed class RaftEventDispatcher(DriverContext context, DriverParts parts, StopCoordinator stopping)
+{
+    public void Dispatch(RaftEvent raftEvent)
+    {
+        switch (raftEvent)
+        {
+            case LeaderChanged changed:
+                context.State.Leader = changed.Leader;
+                parts.Requests.HandOver.LeaderChanged(changed.Leader);
+                parts.Requests.TryAgain();
+                break;
+            case ConfigurationChanged changed:
+                parts.Membership.Changed(changed);
+                parts.Transfer.SetConfiguration(changed.Configuration);
+                parts.Attestation.SetConfiguration(changed.Configuration);
+                context.Options.MembersChanged?.Invoke(changed.Configuration);
+                break;
+            case TransferAborted:
+                parts.Requests.HandOver.Aborted();
+                parts.Requests.TryAgain();
+                break;
+            case RoleChanged changed:
+                context.State.Role = changed.Current;
+                break;
+            case QuiesceChanged changed:
+                context.State.IsQuiesced = changed.IsQuiesced;
+                break;
+            case MessageRefused { Status: ReceiveStatus.IndexPastEnd, Kind: MessageKind.Heartbeat }
+                when parts.Membership.IsIncarnationRecorded(context.Options.Incarnation):
+                context.Log.Doubt();
+                stopping.Stop(StopReasons.OlderCopy(context.Options.Self));
+                break;
+            case CoreFaulted faulted:
+                stopping.Stop(new RaftKvException(
+                    "The Raft core stopped, because this member's state contradicts a message that it received. A data directory was probably "
+                    + $"copied, rolled back, or given to a member of another cluster: {faulted.Reason}", WriteOutcome.NotApplied)
+                {
+                    Error = RaftKvError.Faulted,
+                });
+                break;
+            default:
+                break;
+        }
+        context.Observer.Happened(raftEvent);
+    }
+}

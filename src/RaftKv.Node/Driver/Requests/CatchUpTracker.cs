@@ -1,0 +1,90 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Tracks whether the state machine lags the leader by less than a request timeout. A heartbeat's commit index is capped at this member's log, so the
+/// member uses a ReadIndex request instead: once after startup, and again after it has fallen behind or lost its leader.
+/// </summary>
+internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
+{
+    private readonly DriverState _state = context.State;
+
+    // The ReadIndex request in flight, the tick at which it was sent, and its result.
+    private long? _requestId;
+    private long _requestTick = -1;
+    private LogIndex? _target;
+
+    // The commit index that a leader last sent, and its value at the start of the current request-timeout interval.
+    private LogIndex _leaderCommit;
+    private LogIndex _requiredIndex;
+
+    public bool IsCaughtUp { get; private set; }
+
+    /// <summary>Consecutive ticks without a message from a leader. Zero while the group is quiesced.</summary>
+    public long LeaderlessTicks { get; private set; }
+
+    /// <summary>Whether no leader has made contact for an election timeout. Anything may have been committed since.</summary>
+    public bool HasLostLeader => LeaderlessTicks >= context.Options.ElectionTicks;
+
+    /// <summary>Whether no leader has made contact for longer than an election takes.</summary>
+    public bool IsCutOff => LeaderlessTicks > 2 * context.Options.ElectionTicks;
+
+    public void OnMessage(Message message)
+    {
+        if (message.Kind is not (MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer) || message.Term < context.Core.Term)
+            return;
+        LeaderlessTicks = 0;
+        if (message is AppendRequest append)
+            _leaderCommit = append.Commit;
+        else if (message is SnapshotOffer offer)
+            _leaderCommit = offer.AtLeast.Index;
+    }
+
+    public void OnReadResult(ReadResult result)
+    {
+        if (result.RequestId == _requestId)
+            (_requestId, _target) = (null, result.Outcome == ReadOutcome.Confirmed ? result.Index : null);
+    }
+
+    public void Tick()
+    {
+        LeaderlessTicks = _state.Role == Role.Leader || _state.IsQuiesced ? 0 : LeaderlessTicks + 1;
+        if (HasLostLeader)
+            (IsCaughtUp, _target) = (false, null);
+        if (_state.Tick % IntervalTicks != 0)
+            return;
+        IsCaughtUp &= _state.Applied >= _requiredIndex;
+        _requiredIndex = LogIndex.Max(_leaderCommit, context.Core.Commit);
+    }
+
+    /// <summary>Checks whether the state machine has reached the leader's read index, and requests one if needed.</summary>
+    public void Advance()
+    {
+        if (IsCaughtUp)
+            return;
+        if (_target is null && _requestId is null && _state.Leader != NodeId.None && !HasLostLeader)
+            RequestReadIndex();
+        if (_target is not { } target || _state.Applied < target)
+            return;
+        // If catching up took long, the leader has advanced since, so another round is needed.
+        (IsCaughtUp, _target) = (_state.Tick - _requestTick <= IntervalTicks, null);
+    }
+
+    private int IntervalTicks => Math.Max(context.Options.RequestTicks, context.Options.ElectionTicks);
+
+    // At most once per tick, because requests are dropped immediately while leadership is unsettled.
+    private void RequestReadIndex()
+    {
+        if (_state.Role == Role.Leader)
+        {
+            (_requestTick, _target) = (_state.Tick, context.Core.Commit);
+            return;
+        }
+        if (_requestTick == _state.Tick)
+            return;
+        long requestId = reads.TakeRequestId();
+        (_requestTick, _requestId) = (_state.Tick, context.Core.Read(requestId) == ReadStatus.Waiting ? requestId : null);
+    }
+}

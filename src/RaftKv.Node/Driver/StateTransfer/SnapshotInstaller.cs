@@ -1,0 +1,150 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Brings this member up to date with a snapshot (Raft 7). Fetches it in the background, and then replaces the state and the log while the core is
+/// paused.
+/// </summary>
+/// <remarks>
+/// Each step is durable before the next: the log records the pending installation, the state machine installs the snapshot, and the log restarts
+/// after it. A crash between steps leaves either the old state or the new one, and the next start detects which
+/// (<see cref="Persistence.EntryStore.Restore"/>). From the first step on, no Ready is taken from the core and no message is delivered to it, so its
+/// log and commit index stay as they were checked. Only the leader's heartbeats get a response.
+/// </remarks>
+internal sealed class SnapshotInstaller(DriverContext context)
+{
+    private readonly RaftCore _core = context.Core;
+    private long _fetchId;
+    private int _failures;
+    private bool _isFetching;
+    private bool _hasState;
+
+    // Whether the log has recorded the installation, and the state machine has not finished it.
+    private bool _isRecorded;
+
+    // The leader that offered the snapshot being fetched, and the snapshot's last entry once it is known.
+    private (NodeId Leader, LogIndex Through) _fetching;
+    private LogPosition _position;
+    private Configuration _configuration = Configuration.Empty;
+
+    /// <summary>The number of the last fetch.</summary>
+    public long LastFetch => _fetchId;
+
+    /// <summary>Whether a snapshot is being installed, so that the core is paused.</summary>
+    public bool IsInstalling { get; private set; }
+
+    public void HandleOrder(SnapshotOrder order)
+    {
+        if (IsInstalling)
+            return;
+        if (order.WithoutState)
+        {
+            // A witness stores only log positions, so there is nothing to fetch.
+            Begin(order.AtLeast, order.Configuration, hasState: false);
+            return;
+        }
+        if (_isFetching && _fetching.Leader == order.From)
+        {
+            // The leader makes a new offer at each log release. Under load, a fetch that restarted each time would neither finish nor time out.
+            if (_fetching.Through == LogIndex.Zero || _fetching.Through >= order.AtLeast.Index)
+                return;
+            // The source is too slow, and only the leader keeps the log for its own transfer.
+            _failures++;
+        }
+        (_isFetching, _fetching) = (true, (order.From, LogIndex.Zero));
+        if (context.Machine.Receive(++_fetchId) is { } sink)
+            context.Transport.FetchSnapshot(context.Options.Group, order with { From = ChooseSource(order) }, sink);
+        else
+            OnFetchFailed("the state machine does not support snapshots, and the log no longer has the entries that it needs");
+    }
+
+    public void Handle(StateInput input)
+    {
+        if (input.Fetch != _fetchId || !_isFetching)
+            return;
+        switch (input)
+        {
+            case StateProgressedInput progressed:
+                _fetching.Through = progressed.Through;
+                _core.SnapshotProgressed(progressed.Bytes);
+                break;
+            case StateFetchedInput fetched when _core.ShouldInstallSnapshot(fetched.Description.Position):
+                _isFetching = false;
+                Begin(fetched.Description.Position, fetched.Description.Configuration, hasState: true);
+                break;
+            case StateFailedInput failed:
+                OnFetchFailed(failed.Reason);
+                break;
+            default:
+                OnFetchFailed("the snapshot is already outdated");
+                break;
+        }
+    }
+
+    public void OnInstallRecorded()
+    {
+        Invariant.Check(IsInstalling && !_isRecorded);
+        _isRecorded = true;
+        context.Machine.Install(_position, _configuration.Format, _hasState);
+    }
+
+    public void OnMachineInstalled()
+    {
+        Invariant.Check(_isRecorded);
+        _isRecorded = false;
+        context.Log.EndInstall();
+    }
+
+    /// <summary>Resumes the core from the installed snapshot.</summary>
+    /// <returns>The snapshot's position.</returns>
+    public LogPosition End()
+    {
+        Invariant.Check(IsInstalling && !_isRecorded);
+        (IsInstalling, _failures) = (false, 0);
+        _core.SnapshotInstalled(_position, _configuration);
+        context.Observer.Installed(_position);
+        return _position;
+    }
+
+    public void Stop()
+    {
+        if (_isFetching)
+            context.Transport.StopFetching(context.Options.Group);
+        _isFetching = false;
+    }
+
+    private void Begin(LogPosition position, Configuration configuration, bool hasState)
+    {
+        if (!_core.ShouldInstallSnapshot(position))
+            return;
+        (_position, _configuration, _hasState, IsInstalling) = (position, configuration, hasState, true);
+        context.Log.BeginInstall(position, configuration);
+    }
+
+    private void OnFetchFailed(string reason)
+    {
+        _isFetching = false;
+        _failures++;
+        context.Observer.InstallFailed(reason);
+        _core.SnapshotFailed();
+    }
+
+    // Rotates through the members after failures. Any member's snapshot is as good as the leader's, and one member may have undetected damage in its
+    // file. A member with an empty log knows only the leader, so it takes the other members from the offer.
+    private NodeId ChooseSource(SnapshotOrder order)
+    {
+        Configuration offered = order.Configuration;
+        List<NodeId> sources = [order.From];
+        foreach (NodeId member in offered.Members())
+        {
+            bool hasState = !offered.IsWitness(member) && !offered.Joining.Contains(member);
+            if (hasState && member != order.From && member != context.Options.Self)
+                sources.Add(member);
+        }
+        if (_failures > 0)
+            context.Options.MembersChanged?.Invoke(offered);
+        return sources[_failures % sources.Count];
+    }
+}

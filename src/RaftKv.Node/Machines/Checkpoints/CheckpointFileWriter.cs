@@ -1,0 +1,62 @@
+using System.Buffers.Binary;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Node;
+
+/// <summary>Writes a checkpoint file through a small buffer.</summary>
+internal sealed class CheckpointFileWriter : CheckpointStream
+{
+    private readonly IStorageFile _file;
+    private readonly byte[] _buffer = new byte[BufferBytes];
+    private int _buffered = CheckpointHeader.Bytes;
+    private long _offset;
+    private uint _checksum;
+
+    private CheckpointFileWriter(IStorageFile file) => _file = file;
+
+    public override bool CanWrite => true;
+
+    /// <summary>Writes and flushes a whole checkpoint, and returns its size.</summary>
+    public static long Write(IStorageFile file, CheckpointHeader header, Action<Stream> save)
+    {
+        using CheckpointFileWriter writer = new(file);
+        header.Write(writer._buffer);
+        try
+        {
+            save(writer);
+        }
+        finally
+        {
+            // A full disk only postpones the checkpoint, even if a serializer has wrapped the exception.
+            writer.ThrowIfFailed();
+        }
+        Span<byte> checksum = stackalloc byte[CheckpointHeader.ChecksumBytes];
+        BinaryPrimitives.WriteUInt32LittleEndian(checksum, Crc32C.Compute(writer._checksum, writer._buffer.AsSpan(0, writer._buffered)));
+        writer.Write(checksum);
+        writer.Transfer();
+        file.Flush();
+        return writer._offset;
+    }
+
+    public override void WriteByte(byte value) => Write(new ReadOnlySpan<byte>(in value));
+
+    public override void Write(ReadOnlySpan<byte> buffer)
+    {
+        while (!buffer.IsEmpty)
+        {
+            if (_buffered == BufferBytes)
+                Transfer();
+            int count = Math.Min(buffer.Length, BufferBytes - _buffered);
+            buffer[..count].CopyTo(_buffer.AsSpan(_buffered));
+            _buffered += count;
+            buffer = buffer[count..];
+        }
+    }
+
+    protected override void TransferBuffer()
+    {
+        _file.Write(_offset, _buffer.AsSpan(0, _buffered));
+        _checksum = Crc32C.Compute(_checksum, _buffer.AsSpan(0, _buffered));
+        (_offset, _buffered) = (_offset + _buffered, 0);
+    }
+}

@@ -1,0 +1,245 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Persistence;
+
+/// <summary>One group's part of a write-ahead log: its number in the log, its stored state, and its configurations.</summary>
+internal sealed class RaftGroupLog
+{
+    private const long ReadBytesMax = 1024 * 1024;
+
+    private readonly WalBatch _batch = new();
+
+    public RaftGroupLog(WriteAheadLog log, GroupId group, Configuration initialConfiguration)
+    {
+        Log = log;
+        Id = Number = group.Value;
+        ReadOnlyMemory<byte> stored = log.State(Number);
+        IsFresh = stored.IsEmpty;
+        State = IsFresh
+            ? new NodeState(default, LogPosition.Zero, initialConfiguration)
+            {
+                Epoch = DamageRecords.FreshEpoch(log),
+                IsDoubtful = DamageRecords.IsLost(log),
+            }
+            : Decode(stored);
+        if (State.MovedTo != 0)
+            FollowRedirect(State.MovedTo);
+        Damage = GroupDamage.Of(log, Number, State);
+    }
+
+    public WriteAheadLog Log { get; }
+
+    /// <summary>The group's ID.</summary>
+    public long Id { get; }
+
+    /// <summary>The number under which the log stores the group. It equals the group's ID until the group's log is discarded.</summary>
+    public long Number { get; private set; }
+
+    /// <summary>The state that is stored or about to be stored.</summary>
+    public NodeState State { get; set; }
+
+    /// <summary>Whether nothing was stored for the group when it was opened.</summary>
+    public bool IsFresh { get; }
+
+    /// <summary>The damage found by the last check.</summary>
+    public GroupDamage Damage { get; private set; }
+
+    public void RefreshDamage() => Damage = GroupDamage.Of(Log, Number, State);
+
+    public void Write(NodeState state)
+    {
+        _batch.Clear();
+        _batch.SetState(Number, state.Encode());
+        Log.Append(_batch);
+        State = state;
+    }
+
+    /// <summary>Restarts the group under a new number, and stores a redirect to it under the group's ID.</summary>
+    public void MoveTo(long number, NodeState state)
+    {
+        long former = Number;
+        _batch.Clear();
+        _batch.SetState(number, state.Encode());
+        _batch.SetState(Id, new NodeState(default, LogPosition.Zero, Configuration.Empty) { MovedTo = number }.Encode());
+        Log.Append(_batch);
+        Log.Release(former, Log.LastIndex(former));
+        (Number, State, Damage) = (number, state, GroupDamage.None);
+    }
+
+    /// <summary>The last entry that is known to carry a configuration, or the base.</summary>
+    public LogIndex LastConfiguration => State.ConfigurationEntries.Length == 0 ? State.Base.Index : State.ConfigurationEntries[^1];
+
+    /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
+    public void Release(LogIndex through, LogPosition start)
+    {
+        Write(State with
+        {
+            Base = start,
+            Configuration = ConfigurationAt(through),
+            ConfigurationEntries = [.. State.ConfigurationEntries.Where(index => index > through)],
+        });
+        Log.Release(Number, through.Value);
+    }
+
+    /// <summary>Reads every configuration after the base.</summary>
+    public List<ConfigurationEntry> ReadConfigurations(LogIndex last)
+    {
+        List<ConfigurationEntry> configurations = [];
+        foreach (LogIndex index in State.ConfigurationEntries)
+        {
+            if (index > last)
+                throw Damaged($"Entry {index} should contain a membership configuration, but the log ends at {last}.");
+            configurations.Add(new ConfigurationEntry(index, ReadConfiguration(index)));
+        }
+        return configurations;
+    }
+
+    /// <summary>Returns the newest readable configuration up to an index. In a damaged log, configuration entries may be missing.</summary>
+    public Configuration NewestReadable(LogIndex through)
+    {
+        for (int i = State.ConfigurationEntries.Length - 1; i >= 0; i--)
+        {
+            if (State.ConfigurationEntries[i] <= through && TryConfigurationAt(State.ConfigurationEntries[i]) is { } found)
+                return found;
+        }
+        return State.Configuration;
+    }
+
+    /// <summary>Returns the format that was active at an entry, or null if damage has made that unknown.</summary>
+    /// <param name="position">The position of a committed entry.</param>
+    public LogFormat? FormatAt(LogPosition position)
+    {
+        LogIndex index = position.Index;
+        if (index == LogIndex.Zero)
+            return LogFormat.First;
+        if (index < State.Base.Index || index.Value > Math.Max(State.Base.Index.Value, Log.LastIndex(Number)))
+            return null;
+        // If the latest stored state is lost, the surviving one may predate an entry that raised the format, so scan the entries.
+        return Damage.IsDoubtful && index > State.Base.Index ? ReadFormatAt(position) : TryConfigurationAt(index)?.Format;
+    }
+
+    /// <summary>Returns the members of the last configuration, committed or not, or null if it has none.</summary>
+    public LoggedMembers? LoggedMembers()
+    {
+        Configuration[] configurations = [State.Configuration, .. State.ConfigurationEntries.Select(ReadConfiguration)];
+        Configuration current = configurations[^1];
+        if (current.Members() is not [var first, ..] members)
+            return null;
+        bool hasFullLog = State.Base.Index == LogIndex.Zero;
+        bool areInitialMembers = current.Identity != 0
+            ? !current.HasChanged
+            : hasFullLog && Array.TrueForAll(configurations, configuration => configuration.Members().AsSpan().SequenceEqual(members));
+        // A member that has ever had peers has a recorded address, so a sole member without an address has always been alone.
+        bool wasAlwaysAlone = members.Length == 1 && current.AddressOf(first) is null;
+        return new LoggedMembers(configurations, areInitialMembers || wasAlwaysAlone);
+    }
+
+    /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>
+    public LogIndex? AdmittedAt(NodeId member)
+    {
+        for (int i = State.ConfigurationEntries.Length - 1; i >= 0; i--)
+        {
+            LogIndex index = State.ConfigurationEntries[i];
+            if (index <= State.HardState.Commit && TryConfigurationAt(index)?.IsMember(member) == true)
+                return index;
+        }
+        // An initial member counts as admitted only once it has received an entry. Before that, it may never have belonged to the group.
+        bool hasEntries = State.Base.Index > LogIndex.Zero || Log.LastIndex(Number) > 0;
+        return hasEntries && State.Configuration.IsMember(member) ? State.Base.Index : null;
+    }
+
+    /// <summary>
+    /// Whether a committed configuration excludes a former member, and no later one includes it. False if a configuration is unreadable.
+    /// </summary>
+    public bool IsRemoved(NodeId member, LogIndex committed)
+    {
+        if (AdmittedAt(member) is null)
+            return false;
+        for (int i = State.ConfigurationEntries.Length - 1; i >= 0; i--)
+        {
+            LogIndex index = State.ConfigurationEntries[i];
+            if (TryConfigurationAt(index)?.IsMember(member) != false)
+                return false;
+            if (index <= committed)
+                return true;
+        }
+        return false;
+    }
+
+    public static RaftKvException Damaged(string message) =>
+        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
+
+    private static NodeState Decode(ReadOnlyMemory<byte> stored) => NodeState.Decode(stored.Span)
+        ?? throw Damaged("The state in the log was written by an unsupported version.");
+
+    // Follows a redirect to the group's new number. If the redirect may have lost data (IsDoubtful), the group is marked the same way.
+    private void FollowRedirect(long number)
+    {
+        bool isDoubtful = State.IsDoubtful;
+        ReadOnlyMemory<byte> stored = Log.State(number);
+        Number = number;
+        State = stored.IsEmpty ? new NodeState(default, LogPosition.Zero, Configuration.Empty) { IsDoubtful = true } : Decode(stored);
+        if (isDoubtful && !State.IsDoubtful)
+            State = State with { IsDoubtful = true };
+    }
+
+    private Configuration ConfigurationAt(LogIndex index)
+    {
+        LogIndex entryIndex = State.ConfigurationEntries.LastOrDefault(entry => entry <= index);
+        return entryIndex == LogIndex.Zero ? State.Configuration : ReadConfiguration(entryIndex);
+    }
+
+    private Configuration? TryConfigurationAt(LogIndex index)
+    {
+        try
+        {
+            return ConfigurationAt(index);
+        }
+        catch (Exception e) when (e is Storage.StorageCorruptException or ArgumentOutOfRangeException or RaftKvException)
+        {
+            return null;
+        }
+    }
+
+    private LogFormat? ReadFormatAt(LogPosition position)
+    {
+        long known = State.ConfigurationEntries.LastOrDefault(entry => entry <= position.Index, State.Base.Index).Value;
+        if (Log.FirstIndex(Number) > known + 1 || Log.Tag(Number, position.Index.Value) != position.Term.Value
+            || TryConfigurationAt(position.Index) is not { } configuration)
+        {
+            return null;
+        }
+        LogFormat format = configuration.Format;
+        List<WalEntry> entries = [];
+        try
+        {
+            for (long next = known + 1; next <= position.Index.Value; next = entries[^1].Index + 1)
+            {
+                entries.Clear();
+                Log.Read(Number, next, position.Index.Value, ReadBytesMax, entries);
+                foreach (WalEntry entry in entries.Where(entry => entry.Kind == (byte)EntryKind.Configuration))
+                {
+                    if (!ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration later))
+                        return null;
+                    format = later.Format;
+                }
+            }
+            return format;
+        }
+        catch (Storage.StorageCorruptException)
+        {
+            return null;
+        }
+    }
+
+    private Configuration ReadConfiguration(LogIndex index)
+    {
+        List<WalEntry> stored = [];
+        Log.Read(Number, index.Value, index.Value, long.MaxValue, stored);
+        return ConfigurationCodec.TryDecode(stored[0].Payload.Span, out Configuration configuration)
+            ? configuration
+            : throw Damaged($"Entry {index} should contain a membership configuration, but does not.");
+    }
+}

@@ -1,0 +1,50 @@
+namespace RaftKv.Node.Threads;
+
+/// <summary>An auto-reset event for one waiting thread. A signal before the wait is not lost, and several signals count as one.</summary>
+/// <remarks>
+/// The runtime's events and monitors wake a thread while holding a mutex that it needs next. If the woken thread preempts the waker, it sleeps again
+/// immediately and must be woken twice. On Linux this class therefore uses a futex directly.
+/// </remarks>
+internal sealed class AutoResetSignal
+{
+    private const int Unset = 0;
+    private const int IsSet = 1;
+    private const int Awaited = 2;
+
+    private readonly int[] _state = GC.AllocateArray<int>(1, pinned: Futex.IsSupported);
+
+    public void Set()
+    {
+        if (Interlocked.Exchange(ref _state[0], IsSet) != Awaited)
+            return;
+        if (Futex.IsSupported)
+        {
+            Futex.Wake(ref _state[0]);
+            return;
+        }
+        lock (_state)
+            Monitor.Pulse(_state);
+    }
+
+    /// <summary>Waits until the signal is set, and resets it.</summary>
+    public void Wait()
+    {
+        while (Interlocked.CompareExchange(ref _state[0], Awaited, Unset) != IsSet)
+            SleepWhileAwaited();
+        Interlocked.Exchange(ref _state[0], Unset);
+    }
+
+    private void SleepWhileAwaited()
+    {
+        if (Futex.IsSupported)
+        {
+            Futex.Wait(ref _state[0], Awaited);
+            return;
+        }
+        lock (_state)
+        {
+            if (Volatile.Read(ref _state[0]) == Awaited)
+                Monitor.Wait(_state);
+        }
+    }
+}

@@ -1,0 +1,57 @@
+namespace RaftKv.Node.Threads;
+
+/// <summary>
+/// Marks threads that complete requests, so that application continuations never run on them. The runtime inlines an <c>await</c> continuation only
+/// on a thread without a synchronization context, and otherwise queues it to the thread pool. A caller that blocks is still woken immediately.
+/// </summary>
+internal sealed class DedicatedThread : SynchronizationContext
+{
+    private DedicatedThread()
+    {
+    }
+
+    public static DedicatedThread Marker { get; } = new();
+
+    /// <summary>Marks the current thread until the result is disposed of.</summary>
+    public static Scope Enter() => new(Marker);
+
+    /// <summary>Starts a thread that is permanently marked.</summary>
+    public static void Start(string name, Action run) => new Thread(() =>
+    {
+        SetSynchronizationContext(Marker);
+        run();
+    })
+    { IsBackground = true, Name = name }.UnsafeStart();
+
+    /// <summary>Runs a function on a new thread, without blocking the caller.</summary>
+    public static Task<T> RunAsync<T>(string name, Func<T> work)
+    {
+        TaskCompletionSource<T> completion = new();
+        Start(name, () =>
+        {
+            try
+            {
+                completion.SetResult(work());
+            }
+            catch (Exception e)
+            {
+                completion.SetException(e);
+            }
+        });
+        return completion.Task;
+    }
+
+    /// <summary>Restores the previous context when disposed of.</summary>
+    internal readonly ref struct Scope
+    {
+        private readonly SynchronizationContext? _previous;
+
+        public Scope(SynchronizationContext? context)
+        {
+            _previous = Current;
+            SetSynchronizationContext(context);
+        }
+
+        public void Dispose() => SetSynchronizationContext(_previous);
+    }
+}

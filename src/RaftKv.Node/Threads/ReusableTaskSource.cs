@@ -1,0 +1,164 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.ExceptionServices;
+using System.Threading.Tasks.Sources;
+
+namespace RaftKv;
+
+/// <summary>A reusable source for a <see cref="ValueTask{TResult}"/> that one caller awaits once.</summary>
+/// <remarks>
+/// Continuations run where a task's would. Each use has its own token, and tokens never repeat (<see cref="IsVersionExhausted"/>). Awaiting again
+/// after the result was taken therefore throws <see cref="InvalidOperationException"/>, and never returns another caller's result. Requesting the
+/// result early blocks, as with a task.
+/// </remarks>
+internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskSource
+{
+    private const int Pending = 0;
+    private const int Awaited = 1;
+    private const int Completed = 2;
+
+    private static readonly Action<object?> _wake = static waiter => ((ManualResetEventSlim)waiter!).Set();
+    private static readonly SendOrPostCallback _continue = static source => ((ReusableTaskSource<T>)source!).Continue();
+
+    private int _phase;
+    private int _isClaimed;
+    private T? _result;
+    private ExceptionDispatchInfo? _failure;
+
+    // The caller's continuation and its contexts. Written before the phase becomes Awaited.
+    private Action<object?>? _continuation;
+    private object? _state;
+    private object? _scheduler;
+    private ExecutionContext? _executionContext;
+
+    /// <summary>The token of the current use.</summary>
+    public short Version { get; private set; }
+
+    /// <summary>Whether the tokens are exhausted, so that the object must not be reused.</summary>
+    protected bool IsVersionExhausted => Version == short.MaxValue;
+
+    /// <summary>Completes with a result, unless already completed. The object may already be reused when this returns.</summary>
+    protected bool TrySucceed(T result)
+    {
+        if (!TryClaim())
+            return false;
+        _result = result;
+        SignalCompletion();
+        return true;
+    }
+
+    /// <summary>Completes with an exception, unless already completed. The object may already be reused when this returns.</summary>
+    protected bool TryFail(Exception reason)
+    {
+        if (!TryClaim())
+            return false;
+        _failure = ExceptionDispatchInfo.Capture(reason);
+        SignalCompletion();
+        return true;
+    }
+
+    /// <summary>Called when the caller has taken the result. A subclass returns the object to its pool here, if nothing else refers to it.</summary>
+    protected abstract void OnResultConsumed();
+
+    public ValueTaskSourceStatus GetStatus(short token)
+    {
+        ValidateToken(token);
+        if (Volatile.Read(ref _phase) != Completed)
+            return ValueTaskSourceStatus.Pending;
+        return _failure?.SourceException switch
+        {
+            null => ValueTaskSourceStatus.Succeeded,
+            OperationCanceledException => ValueTaskSourceStatus.Canceled,
+            _ => ValueTaskSourceStatus.Faulted,
+        };
+    }
+
+    public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
+    {
+        ValidateToken(token);
+        if ((flags & ValueTaskSourceOnCompletedFlags.UseSchedulingContext) != 0)
+            _scheduler = CurrentScheduler();
+        if ((flags & ValueTaskSourceOnCompletedFlags.FlowExecutionContext) != 0)
+            _executionContext = ExecutionContext.Capture();
+        (_continuation, _state) = (continuation, state);
+        int previousPhase = Interlocked.CompareExchange(ref _phase, Awaited, Pending);
+        if (previousPhase == Awaited)
+            throw new InvalidOperationException("A ValueTask was awaited twice concurrently. Await it once, or call AsTask.");
+        if (previousPhase == Completed)
+            Schedule(canRunInline: false);
+    }
+
+    public T GetResult(short token)
+    {
+        ValidateToken(token);
+        if (Volatile.Read(ref _phase) != Completed)
+            Wait(token);
+        (T? result, ExceptionDispatchInfo? failure) = (_result, _failure);
+        (_result, _failure, _continuation, _state, _scheduler, _executionContext) = (default, null, null, null, null, null);
+        (_phase, _isClaimed) = (Pending, 0);
+        Version++;
+        OnResultConsumed();
+        failure?.Throw();
+        return result!;
+    }
+
+    void IValueTaskSource.GetResult(short token) => GetResult(token);
+
+    private static object? CurrentScheduler()
+    {
+        if (SynchronizationContext.Current is { } context && context.GetType() != typeof(SynchronizationContext))
+            return context;
+        return TaskScheduler.Current == TaskScheduler.Default ? null : TaskScheduler.Current;
+    }
+
+    // Application continuations must not run on a marked thread; see InPlaceAwait.
+    private static bool CanRunInline() => CurrentScheduler() is null && RuntimeHelpers.TryEnsureSufficientExecutionStack();
+
+    private bool TryClaim() => Interlocked.Exchange(ref _isClaimed, 1) == 0;
+
+    // After the exchange, the caller may take the result and reuse the object, so touch it only if a continuation was registered.
+    private void SignalCompletion()
+    {
+        if (Interlocked.Exchange(ref _phase, Completed) == Awaited)
+            Schedule(CanRunInline());
+    }
+
+    private void Schedule(bool canRunInline)
+    {
+        // Run these inline, because they are not application code: one wakes a blocked thread, and the others complete a task that schedules its own.
+        if (_continuation == _wake || _continuation == AsTaskContinuation.OfValue<T>.Action || _continuation == AsTaskContinuation.Action)
+            Continue();
+        else if (_scheduler is SynchronizationContext context)
+            context.Post(_continue, this);
+        else if (_scheduler is TaskScheduler scheduler)
+            Task.Factory.StartNew(
+                static source => ((ReusableTaskSource<T>)source!).Continue(), this, default, TaskCreationOptions.DenyChildAttach, scheduler);
+        else if (canRunInline)
+            Continue();
+        else if (_executionContext is null)
+            ThreadPool.UnsafeQueueUserWorkItem(_continuation!, _state, preferLocal: true);
+        else
+            ThreadPool.UnsafeQueueUserWorkItem(static source => source.Continue(), this, preferLocal: true);
+    }
+
+    private void Continue()
+    {
+        (Action<object?> next, object? state) = (_continuation!, _state);
+        if (_executionContext is { } context)
+            ExecutionContext.Run(context, new ContextCallback(next), state);
+        else
+            next(state);
+    }
+
+    private void Wait(short token)
+    {
+        ManualResetEventSlim completed = new();
+        OnCompleted(_wake, completed, token, ValueTaskSourceOnCompletedFlags.None);
+        completed.Wait();
+    }
+
+    private void ValidateToken(short token)
+    {
+        if (token != Version)
+            throw new InvalidOperationException("A value task was used again after its result was taken; await it once, or call AsTask.");
+    }
+}

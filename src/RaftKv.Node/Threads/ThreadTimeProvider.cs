@@ -1,0 +1,140 @@
+namespace RaftKv.Node.Threads;
+
+/// <summary>
+/// The default clock of nodes. It includes the time that the machine sleeps (<see cref="ContinuousClock"/>). Its timers fire on a dedicated thread,
+/// because those of <see cref="TimeProvider.System"/> depend on the thread pool.
+/// </summary>
+/// <remarks>All nodes of a process share that thread, so a callback must be quick, such as waking a thread or closing a connection.</remarks>
+internal sealed class ThreadTimeProvider : TimeProvider
+{
+    private readonly object _gate = new();
+    private readonly HashSet<ThreadTimer> _timers = [];
+    private readonly List<ThreadTimer> _due = [];
+
+    // When the thread next checks the timers.
+    private long _wakesAt = long.MaxValue;
+    private bool _hasThread;
+
+    private ThreadTimeProvider()
+    {
+    }
+
+    public static ThreadTimeProvider Instance { get; } = new();
+
+    public override long TimestampFrequency => ContinuousClock.Instance.TimestampFrequency;
+
+    /// <summary>Returns the given clock, or this one instead of the system clock.</summary>
+    public static TimeProvider For(TimeProvider clock) => clock == System ? Instance : clock;
+
+    public override long GetTimestamp() => ContinuousClock.Instance.GetTimestamp();
+
+    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+    {
+        ThreadTimer timer = new(this, callback, state);
+        timer.Change(dueTime, period);
+        return timer;
+    }
+
+    private void Set(ThreadTimer timer, TimeSpan dueTime, TimeSpan period)
+    {
+        lock (_gate)
+        {
+            timer.Period = period > TimeSpan.Zero ? ToTimestampUnits(period) : 0;
+            if (dueTime < TimeSpan.Zero)
+            {
+                _timers.Remove(timer);
+                return;
+            }
+            timer.DueAt = GetTimestamp() + ToTimestampUnits(dueTime);
+            _timers.Add(timer);
+            if (!_hasThread)
+                DedicatedThread.Start("RaftKv time", Run);
+            else if (timer.DueAt < _wakesAt)
+                Monitor.Pulse(_gate);
+            _hasThread = true;
+        }
+    }
+
+    private void Run()
+    {
+        while (true)
+        {
+            lock (_gate)
+            {
+                while (!FindDue())
+                    Wait();
+            }
+            foreach (ThreadTimer timer in _due)
+                timer.Fire();
+            _due.Clear();
+        }
+    }
+
+    private void Wait()
+    {
+        double remainingMs = _wakesAt == long.MaxValue
+            ? Timeout.Infinite
+            : Math.Max(0, Math.Ceiling(GetElapsedTime(GetTimestamp(), _wakesAt).TotalMilliseconds));
+        Monitor.Wait(_gate, (int)Math.Min(remainingMs, int.MaxValue));
+    }
+
+    // There are only a few timers per connection, and they change often, so scanning them is cheaper than keeping them sorted.
+    private bool FindDue()
+    {
+        long now = GetTimestamp();
+        _wakesAt = long.MaxValue;
+        foreach (ThreadTimer timer in _timers)
+        {
+            if (timer.DueAt <= now)
+                _due.Add(timer);
+            else
+                _wakesAt = Math.Min(_wakesAt, timer.DueAt);
+        }
+        foreach (ThreadTimer timer in _due)
+        {
+            // Missed periods are skipped.
+            long next = timer.DueAt + timer.Period;
+            timer.DueAt = next > now ? next : now + timer.Period;
+            if (timer.Period == 0)
+                _timers.Remove(timer);
+        }
+        return _due.Count > 0;
+    }
+
+    private long ToTimestampUnits(TimeSpan time) => (long)(time.TotalSeconds * TimestampFrequency);
+
+    private sealed class ThreadTimer(ThreadTimeProvider time, TimerCallback callback, object? state) : ITimer
+    {
+        public long DueAt { get; set; }
+
+        /// <summary>0 for a timer that fires once.</summary>
+        public long Period { get; set; }
+
+        // Catch everything, because the thread serves all nodes of the process.
+        public void Fire()
+        {
+            try
+            {
+                callback(state);
+            }
+            catch (Exception unexpected)
+            {
+                UnhandledErrors.Report(unexpected, owner: null);
+            }
+        }
+
+        public bool Change(TimeSpan dueTime, TimeSpan period)
+        {
+            time.Set(this, dueTime, period);
+            return true;
+        }
+
+        public void Dispose() => time.Set(this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+
+        public ValueTask DisposeAsync()
+        {
+            Dispose();
+            return ValueTask.CompletedTask;
+        }
+    }
+}

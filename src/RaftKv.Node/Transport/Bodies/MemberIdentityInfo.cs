@@ -1,0 +1,69 @@
+using System.Buffers.Binary;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>
+/// Identifies a member's process and the clusters that its directory belongs to. It follows the formats in the hello and the welcome. Earlier builds
+/// omit it.
+/// </summary>
+/// <param name="RunId">A random, nonzero number for each process. It distinguishes two processes that use the same member ID.</param>
+/// <param name="Groups">The groups for which the directory has committed data, at most <see cref="GroupsMax"/>.</param>
+/// <remarks><code>run: 8 bytes, how many groups: 1 byte, for each group, identity and disk: 8 bytes each. Little-endian.</code></remarks>
+internal sealed record MemberIdentityInfo(long RunId, IReadOnlyList<GroupIdentityInfo> Groups)
+{
+    /// <summary>The most groups that fit in a hello. That is enough, because one common group reveals a directory from another cluster.</summary>
+    public const int GroupsMax = 24;
+
+    private const int FixedBytes = sizeof(long) + 1;
+    private const int GroupBytes = 3 * sizeof(long);
+
+    /// <summary>Adds a frame with an updated statement.</summary>
+    public static void Add(FrameBuffer frames, MemberIdentityInfo info)
+    {
+        frames.Begin();
+        int length = BytesOf(info);
+        Write(frames.GetSpan(length), info);
+        frames.Advance(length);
+        frames.End(FrameKind.Statement);
+    }
+
+    public static int BytesOf(MemberIdentityInfo? info) => info is null ? 0 : FixedBytes + info.Groups.Count * GroupBytes;
+
+    public static void Write(Span<byte> destination, MemberIdentityInfo? info)
+    {
+        if (info is null)
+            return;
+        BinaryPrimitives.WriteInt64LittleEndian(destination, info.RunId);
+        destination[sizeof(long)] = checked((byte)info.Groups.Count);
+        destination = destination[FixedBytes..];
+        foreach (GroupIdentityInfo group in info.Groups)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(destination, group.Group.Value);
+            BinaryPrimitives.WriteInt64LittleEndian(destination[8..], group.Identity);
+            BinaryPrimitives.WriteInt64LittleEndian(destination[16..], group.Incarnation);
+            destination = destination[GroupBytes..];
+        }
+    }
+
+    /// <summary>Reads the statement that follows the formats, or null if there is none. Returns false if it is truncated.</summary>
+    public static bool TryRead(ReadOnlySpan<byte> rest, out MemberIdentityInfo? info)
+    {
+        info = null;
+        if (rest.IsEmpty)
+            return true;
+        if (rest.Length < FixedBytes || rest.Length < FixedBytes + rest[sizeof(long)] * GroupBytes)
+            return false;
+        GroupIdentityInfo[] groups = new GroupIdentityInfo[rest[sizeof(long)]];
+        for (int i = 0; i < groups.Length; i++)
+        {
+            ReadOnlySpan<byte> group = rest[(FixedBytes + i * GroupBytes)..];
+            groups[i] = new GroupIdentityInfo(
+                new GroupId(BinaryPrimitives.ReadInt64LittleEndian(group)),
+                BinaryPrimitives.ReadInt64LittleEndian(group[8..]),
+                BinaryPrimitives.ReadInt64LittleEndian(group[16..]));
+        }
+        info = new MemberIdentityInfo(BinaryPrimitives.ReadInt64LittleEndian(rest), groups);
+        return true;
+    }
+}

@@ -1,0 +1,187 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>
+/// A byte stream to another member, with or without TLS. One thread reads, and one thread at a time writes. Calls block, because the completions of
+/// asynchronous sockets depend on the thread pool.
+/// </summary>
+/// <remarks>A network or peer failure throws <see cref="IOException"/> or <see cref="SocketException"/>.</remarks>
+internal sealed class PeerConnection(ConnectionStream plain, EndPoint? remote, EndPoint? localAddress) : IDisposable
+{
+    private readonly ConnectionStream _plain = plain;
+    private readonly ReceiveBuffer _received = new();
+    private SslStream? _tls;
+    private string? _closeReason;
+
+    /// <summary>The peer's address, or null if unknown.</summary>
+    public EndPoint? Remote => remote;
+
+    /// <summary>The address at which the peer can dial this member, or null if unknown.</summary>
+    public EndPoint? LocalAddress => localAddress;
+
+    /// <summary>The frame format negotiated in the handshake.</summary>
+    public WireFormat Format { get; set; }
+
+    /// <summary>The log formats that the peer's build supports, once it has reported them.</summary>
+    public LogFormatRange? PeerFormats { get; set; }
+
+    /// <summary>Whether the peer that opened it has <c>LeaseReads</c> on.</summary>
+    public bool PeerHasLeaseReads { get; set; }
+
+    /// <summary>The peer's statement about its process and its directory, or null if it sent none.</summary>
+    public MemberIdentityInfo? PeerIdentity { get; set; }
+
+    /// <summary>The URIs in the peer's certificate, or null without TLS.</summary>
+    public IReadOnlyList<string>? PeerNames { get; set; }
+
+    /// <summary>The subject of the peer's certificate, or null if no certificate was verified.</summary>
+    public string? PeerSubject { get; set; }
+
+    /// <summary>Called when the connection is disposed of.</summary>
+    public Action? Disposed { get; set; }
+
+    /// <summary>The bytes that tie a proof of the secret to this connection. Empty without <see cref="SecretTls"/>.</summary>
+    public byte[] ChannelBinding { get; set; } = [];
+
+    /// <summary>Why this side or its stream closed the connection, or null if neither did.</summary>
+    public string? CloseReason => _closeReason ?? _plain.Failure;
+
+    /// <summary>Whether the shared secret was proved with its unstretched key, as earlier releases do.</summary>
+    public bool HasPlainProof { get; set; }
+
+    /// <summary>Whether this side has sent a refusal.</summary>
+    public bool HasRefused { get; set; }
+
+    /// <summary>The received bytes that have not been consumed.</summary>
+    public ReceiveBuffer Received => _received;
+
+    /// <summary>Whether anything can be sent. False if a TLS handshake was started and failed.</summary>
+    public bool CanSend => _tls is null || _tls.IsAuthenticated;
+
+    public bool HasTls => _tls is { IsAuthenticated: true };
+
+    /// <inheritdoc cref="ConnectionStream.IdleTime"/>
+    public TimeSpan IdleTime => _plain.IdleTime;
+
+    /// <summary>Whether bytes that <see cref="TrySend"/> accepted are still buffered. <see cref="Send"/> sends them first.</summary>
+    public bool HasUnsent => _plain.HasUnsent;
+
+    private Stream Stream => _tls ?? (Stream)_plain;
+
+    /// <summary>Creates a connection over a socket. The port is the one that this member listens on, or 0 if it does not listen.</summary>
+    public static PeerConnection FromSocket(Socket socket, int port)
+    {
+        // A member that listens on all interfaces is reachable at this connection's local address.
+        IPAddress? local = (socket.LocalEndPoint as IPEndPoint)?.Address;
+        IPEndPoint? localAddress = local is null ? null : new(local.IsIPv4MappedToIPv6 ? local.MapToIPv4() : local, port);
+        return new PeerConnection(new SocketStream(socket), socket.RemoteEndPoint, localAddress);
+    }
+
+    /// <summary>Routes all further traffic through TLS. The caller performs the handshake. Call it before the connection is first used.</summary>
+    public SslStream BeginTls() => _tls = new SslStream(_plain, leaveInnerStreamOpen: false);
+
+    /// <summary>Sets a callback that <see cref="Receive"/> invokes whenever bytes arrive, and twice a second while none do.</summary>
+    public void SetReceiveCallback(Action callback) => _plain.AfterWait = callback;
+
+    /// <summary>
+    /// Enables TCP keepalive, so that the kernel closes the connection if the other machine is unreachable. That does not detect a frozen process.
+    /// </summary>
+    public void EnableTcpKeepalive(TimeSpan idleTimeout) => _plain.EnableTcpKeepalive(idleTimeout);
+
+    /// <summary>Waits for the first byte without consuming it. Returns null if the peer closes first.</summary>
+    public byte? Peek()
+    {
+        Span<byte> first = stackalloc byte[1];
+        int count = _plain.Peek(first);
+        ThrowIfClosed();
+        return count == 0 ? null : first[0];
+    }
+
+    /// <summary>Waits for more bytes. Returns false if the peer has closed.</summary>
+    public bool Receive()
+    {
+        int count;
+        try
+        {
+            count = Stream.Read(_received.GetFreeSpan());
+        }
+        catch (Exception e) when (CloseReason is { } reason)
+        {
+            throw new IOException(reason, e);
+        }
+        ThrowIfClosed();
+        _received.Advance(count);
+        return count > 0;
+    }
+
+    /// <summary>
+    /// Sends without blocking, and returns the number of bytes accepted. TLS accepts all or none, and may buffer some (<see cref="HasUnsent"/>).
+    /// </summary>
+    public int TrySend(ReadOnlySpan<byte> bytes)
+    {
+        try
+        {
+            if (_tls is null)
+                return _plain.TrySend(bytes);
+            if (HasUnsent)
+                return 0;
+            _plain.BuffersUnsent = true;
+            _tls.Write(bytes);
+            return bytes.Length;
+        }
+        catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
+        {
+            Close(e.GetBaseException().Message);
+            return 0;
+        }
+        finally
+        {
+            _plain.BuffersUnsent = false;
+        }
+    }
+
+    /// <summary>Blocks until all bytes are sent.</summary>
+    public void Send(ReadOnlySpan<byte> bytes)
+    {
+        try
+        {
+            _plain.Flush();
+            if (!bytes.IsEmpty)
+                Stream.Write(bytes);
+        }
+        catch (Exception e) when (CloseReason is { } reason)
+        {
+            throw new IOException(reason, e);
+        }
+    }
+
+    /// <inheritdoc cref="ConnectionStream.Linger"/>
+    public void Linger() => _plain.Linger();
+
+    /// <summary>Aborts the connection, so that pending and later calls fail. May be called from any thread.</summary>
+    public void Close(string reason)
+    {
+        _closeReason ??= _plain.Failure ?? reason;
+        _plain.Abort();
+    }
+
+    /// <summary>Closes the connection. The owner calls it when the connection is no longer in use.</summary>
+    public void Dispose()
+    {
+        Disposed?.Invoke();
+        _tls?.Dispose();
+        _plain.Dispose();
+        _plain.Abort();
+    }
+
+    // Throws the real reason, because a socket that this side closed looks as if the peer had closed it.
+    private void ThrowIfClosed()
+    {
+        if (CloseReason is { } reason)
+            throw new IOException(reason);
+    }
+}

@@ -1,0 +1,105 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Creates a group's drivers from its log and state machine: one at startup, and a new one after each repair or rebuild.</summary>
+internal sealed class DriverFactory(
+    GroupId id, RaftNodeOptions options, HostParts host, EntryStore store, GroupMachine machine, ILogSink log, StatusPublisher publisher)
+{
+    private static readonly long InflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
+
+    private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
+
+    /// <summary>Whether this member belonged to the group, according to its own log, when the last driver was created.</summary>
+    public bool IsAdmitted { get; private set; }
+
+    /// <summary>The incarnation of the last driver created.</summary>
+    public long Incarnation { get; private set; }
+
+    /// <inheritdoc cref="NodeDriverOptions.ErasedThrough"/>
+    public required Func<LogIndex> ErasedThrough { get; init; }
+
+    /// <inheritdoc cref="NodeDriverOptions.RecordRemoval"/>
+    public Func<NodeId, string?, int, byte[]?>? RecordRemoval { get; init; }
+
+    /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
+    public NodeDriver Open()
+    {
+        GroupDamage damage = store.Repair.Examine(options.NodeId, machine.Durable);
+        bool isIntact = damage.IsNone && !store.Replacement.IsDistrusted;
+        RaftRestore restored = isIntact ? store.Restore(options.NodeId, machine.Applied) : store.Repair.RestoreMeanwhile(machine.Applied);
+        // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
+        long session = host.Scheduler.NextRandom();
+        machine.Applier.Begin(session, restored);
+        long incarnation = Incarnation = store.Incarnation(host.Incarnation);
+        RaftCore core = new(CoreOptions(session, incarnation), restored, _random);
+        NodeDriverOptions driverOptions = new()
+        {
+            Self = options.NodeId,
+            Group = id,
+            Incarnation = incarnation,
+            Damage = damage,
+            IsDistrusted = store.Replacement.IsDistrusted,
+            Rebuilds = store.Replacement.Rebuilds,
+            AttestationTicks = machine.IsAttested ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
+            ElectionTicks = options.ElectionTicks,
+            HeartbeatTicks = options.HeartbeatTicks,
+            ReplaceVoterTicks = SilenceTicks(options.ReplaceVoterAfter),
+            RemoveMemberTicks = SilenceTicks(options.RemoveMemberAfter),
+            AdmittedAt = store.AdmittedAt(options.NodeId),
+            IsRemoved = options.AutomaticVoters == 0 && store.Repair.IsRemoved(options.NodeId, machine.Applied),
+            Voters = options.AutomaticVoters,
+            CampaignsAtStartup = options.AutomaticVoters > 0 && options.ElectionDelayTicks == 0,
+            Zone = options.Zone,
+            Ordinal = options.UsesDiscovery ? HostOrdinal.Of(Environment.MachineName) : options.Ordinal,
+            MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
+            MembersCommitted = configuration => host.Register.Commit(id, configuration, incarnation),
+            Outages = () => publisher.Explain(host.Outages()),
+            TakeMembersWithData = () => host.Register.TakeHolders(id),
+            IsResponseDue = host.Register.IsResponseDue,
+            Session = session,
+            RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
+            StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),
+            MachineDurable = machine.Durable,
+            GivesState = machine.SupportsSnapshots,
+            LogBytesKeptMax = options.LogBytesKeptMax,
+            ReleaseEntriesMin = options.ReleaseEntriesMin,
+            StateDamage = () => machine.Damage,
+            IsApplyHalted = () => machine.IsHalted,
+            ErasedThrough = ErasedThrough,
+            RecordRemoval = RecordRemoval,
+            IsLowOnSpace = () => host.Log.IsLowOnSpace || host.Compactor?.IsBlockedBy(id) == true,
+            LogBytesKeptWhenLow = options.LogSegmentBytes / 2,
+            IsShortOfSpace = () => !host.Log.HasRoom || machine.DiskSpace is { IsLow: true },
+        };
+        IsAdmitted = driverOptions.AdmittedAt is not null || !isIntact;
+        INodeObserver observer = options.Probe?.Intercept(publisher, core, driverOptions) ?? publisher;
+        return new NodeDriver(driverOptions, core, log, machine.Sink, host.Transport, observer);
+    }
+
+    // At least two election timeouts, because a shorter outage may be only a process pause.
+    private long SilenceTicks(TimeSpan time) => Math.Max((long)Math.Ceiling(time / options.TickInterval), 2L * options.ElectionTicks);
+
+    private RaftOptions CoreOptions(long session, long incarnation) => new()
+    {
+        Self = options.NodeId,
+        Group = id,
+        Session = session,
+        Incarnation = incarnation,
+        GroupIdentity = host.Scheduler.NextRandom() | 1,
+        ElectionTicks = options.ElectionTicks,
+        HeartbeatTicks = options.HeartbeatTicks,
+        ElectionDelayTicks = options.ElectionDelayTicks,
+        LeaseReads = options.LeaseReads,
+        Formats = options.Formats,
+        RaisesFormat = options.ActivatesFormats,
+        QuiesceTicks = options.QuiesceTicks,
+        EntryBytesMax = Command.PayloadBytesLimit + CommandEnvelope.HeaderBytes,
+        PendingReadsMax = options.PendingReadsMax,
+        ForwardedProposalsMax = options.PendingProposalsMax,
+        // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
+        InflightBytesMax = Math.Min(InflightBytesMax, host.Memory.Entries.SoleGroupUnwrittenMax),
+    };
+}

@@ -1,0 +1,29 @@
+using RaftKv.Node.Driver;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// Tracks a member after startup until it has applied all entries that were known to be committed. For a sole voter, that is the whole log. Only the
+/// loop updates it.
+/// </summary>
+internal sealed class RecoveryTracker
+{
+    private readonly TaskCompletionSource _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private LogIndex? _target;
+
+    /// <summary>Also completes if the member stops, or first needs other members for a repair or rebuild.</summary>
+    public Task Completion => _completion.Task;
+
+    public void Update(NodeDriver driver)
+    {
+        if (_completion.Task.IsCompleted)
+            return;
+        _target ??= Target(driver.Status);
+        if (driver.Applied >= _target || driver.StopReason is not null || driver.IsRepairing || driver.IsRebuilding)
+            _completion.TrySetResult();
+    }
+
+    private static LogIndex Target(RaftStatus start) =>
+        start.Configuration.Voters is [var voter] && voter == start.Self && !start.Configuration.IsJoint ? start.Last.Index : start.Commit;
+}

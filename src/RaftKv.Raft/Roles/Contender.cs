@@ -1,7 +1,0 @@
-namespace RaftKv.Raft.Roles;
-
-/// <summary>A candidate, for ranking. The more up-to-date log is preferred, because more voters can vote for it. The lower ID breaks a tie.</summary>
-internal readonly record struct Contender(NodeId Id, LogPosition Last)
-{
-    public bool Beats(Contender other) => Last == other.Last ? Id < other.Id : Last > other.Last;
-}

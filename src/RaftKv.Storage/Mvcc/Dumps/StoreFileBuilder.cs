@@ -1,0 +1,117 @@
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Writes a new store file from the entries of a <see cref="DumpScan"/>. Its pages contain nothing but those entries.</summary>
+/// <remarks>The file is a valid store only after <see cref="Complete"/>, so the caller must give it a temporary name.</remarks>
+internal sealed class StoreFileBuilder : IDisposable
+{
+    // All pages are written by bulk loaders, which bypass the cache.
+    private const long CacheBytes = 1 << 20;
+    private const int WriteBackBytes = 4 << 20;
+
+    private readonly TreeStore _store;
+    private readonly TreeTransaction _transaction;
+    private readonly FragmentLoader _fragments;
+    private readonly byte[] _cell;
+    private TreeBulkLoader? _loader;
+    private long _writtenBackEnd;
+    private bool _isWriting = true;
+
+    /// <summary>Creates the file, and replaces any leftover of an earlier attempt.</summary>
+    public StoreFileBuilder(IStorageDirectory directory, string name, DumpHeader header)
+    {
+        using (IStorageFile file = TemporaryFile.Create(directory, name))
+            StoreFile.Initialize(file, header.PageSizeBytes);
+        _store = TreeStore.OpenExisting(directory, name, CacheBytes);
+        _transaction = _store.BeginWrite();
+        header.Marks.CopyTo(_transaction.Marks);
+        _transaction.Marks[MvccMetaField.CarriedVersions] = _transaction.Marks[MetaPage.UnpackedMark] = 0;
+        _store.Writer.Values.Loader = _fragments = new FragmentLoader(_store.Pages, _transaction);
+        _cell = new byte[header.PageSizeBytes];
+    }
+
+    /// <summary>The tree of the last entry, or <see cref="DumpEntry.End"/> once all entries were added.</summary>
+    public int Tree { get; private set; } = MvccTree.Keys;
+
+    /// <summary>Adds the entries of a block.</summary>
+    /// <exception cref="InvalidDataException">An entry is invalid or out of order.</exception>
+    public void Add(ReadOnlySpan<byte> entries)
+    {
+        while (!entries.IsEmpty)
+        {
+            DumpEntry entry = DumpEntry.Take(ref entries);
+            if (Tree == DumpEntry.End || entry.Tree < Tree || entry.Tree is > MvccTree.Blobs and not DumpEntry.End)
+                throw new InvalidDataException($"an entry of tree {entry.Tree} follows one of tree {Tree}");
+            if (entry.Tree > Tree)
+                EndTree();
+            Tree = entry.Tree;
+            if (Tree != DumpEntry.End)
+                Add(entry);
+        }
+        // The disk works while the next entries arrive, so the final flush has little left to do.
+        IStorageFile file = _store.File.File;
+        if (file.Length - _writtenBackEnd < WriteBackBytes)
+            return;
+        file.BeginWriteBack(_writtenBackEnd, file.Length - _writtenBackEnd);
+        _writtenBackEnd = file.Length;
+    }
+
+    /// <summary>Makes the file durable, and closes it.</summary>
+    public void Complete()
+    {
+        EndTree();
+        _fragments.Complete();
+        _store.Commit(_transaction);
+        _isWriting = false;
+        _fragments.Dispose();
+        _store.Checkpoint();
+        _store.Dispose();
+    }
+
+    /// <summary>Frees the disk space of an incomplete file. Its name is left alone, because a later attempt may already be using it.</summary>
+    public void Discard() => _store.File.File.SetLength(0);
+
+    public void Dispose()
+    {
+        _loader?.Dispose();
+        _loader = null;
+        if (_isWriting)
+        {
+            _fragments.Dispose();
+            _store.Rollback(_transaction);
+        }
+        _isWriting = false;
+        _store.Dispose();
+    }
+
+    private void EndTree()
+    {
+        _loader?.Complete();
+        _loader?.Dispose();
+        _loader = null;
+    }
+
+    private void Add(in DumpEntry entry)
+    {
+        _loader ??= new TreeBulkLoader(_store.Pages, _transaction, Tree);
+        if (_loader.Count > 0 && entry.Key.SequenceCompareTo(_loader.LastKey) <= 0)
+            throw new InvalidDataException($"the keys of tree {Tree} are out of order");
+        if (!DumpEntryRules.IsValid(entry, out bool carriesVersion))
+            throw new InvalidDataException($"an entry of tree {Tree} is malformed");
+        int capacity = DumpEntryRules.CellBytesMax(entry, _store.PageSizeBytes);
+        bool isRun = entry.Head.Length + entry.Value.Length > capacity;
+        int length = entry.Head.Length + (isRun ? RunReference.Bytes : entry.Value.Length);
+        if (length > capacity)
+            throw new InvalidDataException($"an entry of tree {Tree} does not fit in a page");
+        entry.Head.CopyTo(_cell);
+        if (isRun)
+            _store.Writer.WriteValue(_transaction, entry.Value).Write(_cell.AsSpan(entry.Head.Length));
+        else
+            entry.Value.CopyTo(_cell.AsSpan(entry.Head.Length));
+        _loader.Add(entry.Key, _cell.AsSpan(0, length), isRun);
+        _transaction.Marks[MvccMetaField.CarriedVersions] += carriesVersion ? 1 : 0;
+    }
+}

@@ -1,0 +1,76 @@
+using System.Runtime.InteropServices;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Collects versions in any order, and keeps the earliest ones that fit a memory limit.</summary>
+/// <remarks>Keys and versions share one array, because an object for each would make the garbage collector the main cost of a sort.</remarks>
+internal sealed class BoundedVersionSorter(long bytesMax)
+{
+    private const int EntryBytes = 32;
+    private const int ValueBytesKept = 64;
+
+    // Both arrays grow by doubling, so only half of the limit is filled.
+    private readonly long _usedBytesMax = Math.Min(bytesMax, Array.MaxLength) / 2;
+    private readonly List<Entry> _entries = [];
+    private byte[] _bytes = [];
+    private int _length;
+    private (long Revision, int Order)? _end;
+
+    /// <summary>Whether later versions were dropped since <see cref="Clear"/>.</summary>
+    public bool HasDropped => _end is not null;
+
+    /// <summary>The versions. They are valid until the next change.</summary>
+    public ReadOnlySpan<Entry> Entries => CollectionsMarshal.AsSpan(_entries);
+
+    public void Clear()
+    {
+        _entries.Clear();
+        (_length, _end) = (0, null);
+    }
+
+    public void Add(ReadOnlySpan<byte> key, in VersionRecord version)
+    {
+        if (_end is { } end && version.Position.CompareTo(end) > 0)
+            return;
+        int needed = _length + key.Length + VersionRecord.HeaderBytesMax + ValueBytesKept;
+        if (needed > _bytes.Length)
+            Array.Resize(ref _bytes, (int)Math.Max(needed, Math.Min(2L * _bytes.Length, _usedBytesMax)));
+        key.CopyTo(_bytes.AsSpan(_length));
+        int versionLength = version.Value.Length > ValueBytesKept ? 0 : version.Write(_bytes.AsSpan(_length + key.Length));
+        _entries.Add(new Entry(version.ModRevision, version.Order, _length, key.Length, versionLength, version.IsRun));
+        _length += key.Length + versionLength;
+        if (_length + ((long)_entries.Count * EntryBytes) > _usedBytesMax && _entries.Count > 1)
+            DropLaterHalf();
+    }
+
+    /// <summary>Puts <see cref="Entries"/> in revision order.</summary>
+    public void Sort() => CollectionsMarshal.AsSpan(_entries).Sort();
+
+    public ReadOnlySpan<byte> KeyOf(Entry entry) => _bytes.AsSpan(entry.Offset, entry.KeyLength);
+
+    /// <summary>Returns the encoded version. It is empty if the value was too long to keep, so that the version must be looked up again.</summary>
+    public ReadOnlySpan<byte> VersionOf(Entry entry) => _bytes.AsSpan(entry.Offset + entry.KeyLength, entry.VersionLength);
+
+    private void DropLaterHalf()
+    {
+        Sort();
+        _end = _entries[(_entries.Count / 2) - 1].Position;
+        CollectionsMarshal.SetCount(_entries, _entries.Count / 2);
+        Span<Entry> remaining = CollectionsMarshal.AsSpan(_entries);
+        remaining.Sort(static (left, right) => left.Offset.CompareTo(right.Offset));
+        _length = 0;
+        foreach (ref Entry entry in remaining)
+        {
+            _bytes.AsSpan(entry.Offset, entry.KeyLength + entry.VersionLength).CopyTo(_bytes.AsSpan(_length));
+            entry = entry with { Offset = _length };
+            _length += entry.KeyLength + entry.VersionLength;
+        }
+    }
+
+    public readonly record struct Entry(long Revision, int Order, int Offset, int KeyLength, int VersionLength, bool IsRun) : IComparable<Entry>
+    {
+        public (long Revision, int Order) Position => (Revision, Order);
+
+        public int CompareTo(Entry other) => Revision == other.Revision ? Order.CompareTo(other.Order) : Revision.CompareTo(other.Revision);
+    }
+}

@@ -1,0 +1,156 @@
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>
+/// Writes a root's dirty pages level by level from the leaves up, in page order, and combines adjacent pages into one write. Each page is copied
+/// before its children's checksums are filled in, because readers are using the original.
+/// </summary>
+/// <remarks>Spilled branches are read back one by one, sealed, and rewritten in place.</remarks>
+internal sealed unsafe class TreeCheckpointWriter : IDisposable
+{
+    // The size of each writeback. One writeback is in flight while the next is collected. Writing everything back at once blocks the log's flush and
+    // all writers, and was measured to double the worst latency.
+    private const int WriteBackBytes = 2 << 20;
+
+    private readonly PageFile _file;
+    private readonly TreePageCache _cache;
+    private readonly PageReader _reader;
+    private readonly PageStaging _staging;
+    private readonly List<List<uint>> _levels = [];
+    private readonly List<PagePointer> _children = [];     // a stack of the children of the branches on the current path
+
+    public TreeCheckpointWriter(PageFile file, TreePageCache cache, PageReader reader)
+    {
+        _file = file;
+        _cache = cache;
+        _reader = reader;
+        _staging = new PageStaging(file, cache.Checksums.MarkWritten);
+    }
+
+    /// <summary>Makes a state durable: its pages first, then the meta page that references them.</summary>
+    /// <param name="frozen">The state.</param>
+    /// <param name="sequence">The checkpoint's number.</param>
+    public MetaPage Write(CheckpointInput frozen, long sequence)
+    {
+        // Write back one range at a time, so that log flushes can run in between.
+        foreach ((uint first, uint last) in frozen.WrittenRanges)
+            _file.BeginWriteBack(first, last);
+        TreeRoot[] trees = WriteTrees(frozen.State);
+        PagePointer list = FreeListCodec.WriteChain(_file, FreeListCodec.Encode(frozen.Free), frozen.FreeListPages.ToArray());
+        _file.Flush();
+        var meta = new MetaPage
+        {
+            PageSizeBytes = _file.PageSizeBytes,
+            Sequence = sequence,
+            Transaction = frozen.State.Transaction,
+            PageCount = frozen.PageCount,
+            FreeList = list,
+            Trees = trees,
+            Marks = frozen.State.Marks,
+        };
+        StoreFile.WriteMeta(_file.File, meta);
+        _file.Flush();
+        return meta;
+    }
+
+    // Writes the trees' dirty pages and returns the roots with their checksums.
+    private TreeRoot[] WriteTrees(TreeState state)
+    {
+        _children.Clear();
+        _levels.ForEach(level => level.Clear());
+        _reader.Pin();
+        try
+        {
+            foreach (TreeRoot tree in state.Trees)
+                Collect(tree.Root, -1);
+            foreach (List<uint> level in _levels)
+                WriteLevel(level);
+            _reader.Pin();
+            var trees = (TreeRoot[])state.Trees.Clone();
+            for (int i = 0; i < trees.Length; i++)
+                trees[i] = trees[i] with { Root = Seal(trees[i].Root) };
+            return trees;
+        }
+        finally
+        {
+            _staging.Drop();    // after an exception, the next checkpoint must not write these pages
+            _reader.Unpin();
+        }
+    }
+
+    private PagePointer Seal(PagePointer pointer)
+        => pointer.IsNone ? pointer : pointer with { Checksum = _cache.Checksums.ChecksumOf(pointer) };
+
+    // Collects the pages to write. A clean page was written after its whole subtree, so the walk stops there. Level -1 means unknown.
+    private void Collect(PagePointer pointer, int level)
+    {
+        if (pointer.IsNone || !_cache.Checksums.NeedsWriting(pointer.Page))
+            return;
+        int first = _children.Count;
+        if (level != 0)
+            level = AddChildren(pointer);
+        int end = _children.Count;
+        while (_levels.Count <= level)
+            _levels.Add([]);
+        _levels[level].Add(pointer.Page);
+        for (int i = first; i < end; i++)
+            Collect(_children[i], level - 1);
+        _children.RemoveRange(first, end - first);
+    }
+
+    private int AddChildren(PagePointer pointer)
+    {
+        _reader.Pin();
+        NodePage page = _reader.Get(pointer);
+        for (int i = 0; !page.IsLeaf && i < page.Count; i++)
+            _children.Add(page.Child(i));
+        return page.Level;
+    }
+
+    private void WriteLevel(List<uint> pages)
+    {
+        pages.Sort();
+        int pagesPerWriteBack = WriteBackBytes / _cache.PageSizeBytes;
+        for (int i = 0; i < pages.Count; i++)
+        {
+            if (i > 0 && i % pagesPerWriteBack == 0)
+            {
+                _staging.Write();
+                _file.BeginWriteBack(pages[i - pagesPerWriteBack], pages[i - 1]);
+            }
+            Stage(pages[i]);
+        }
+        _staging.Write();
+    }
+
+    private void Stage(uint page)
+    {
+        NodePage copy = _staging.Stage(page);
+        _reader.Pin();
+        NodePage original;
+        do
+            original = _reader.Get(new PagePointer(page, 0));
+        while (!_cache.TryMarkDirty(page, original.Start, isChange: false));
+        Buffer.MemoryCopy(original.Start, copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
+        bool isSealed = true;
+        for (int i = 0; !copy.IsLeaf && i < copy.Count; i++)
+        {
+            PagePointer child = copy.Child(i);
+            isSealed &= child.Checksum != 0;
+            child = Seal(child);
+            Invariant.Check(child.Checksum != 0);
+            copy.SetChild(i, child);
+        }
+        if (!isSealed)
+            _cache.Checksums.Reseal(page, copy, _reader.Slot);
+        // Unpin, because a disk write may follow, and an access must not last that long.
+        _reader.Unpin();
+    }
+
+    public void Dispose()
+    {
+        ReaderRegistry.Release(_reader.Slot);
+        _staging.Dispose();
+    }
+}

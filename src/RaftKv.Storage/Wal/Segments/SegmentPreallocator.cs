@@ -1,0 +1,105 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>
+/// Prepares the next segment in the background while the current segment still has room, because making a file durable takes as long as many writes.
+/// Used by one writer at a time.
+/// </summary>
+/// <remarks>A prepared but unused file is not part of the log. The next open treats it as a spare.</remarks>
+internal sealed class SegmentPreallocator(SegmentFiles files, long identity) : IDisposable
+{
+    private Thread? _prepareThread;
+    private Segment? _ready;
+    private StorageFailedException? _failure;
+    private volatile bool _isDiskFull;
+    private volatile bool _isRetryRequested;
+
+    /// <summary>Whether the last attempt to prepare a segment found disk space. Thread-safe.</summary>
+    public bool HasRoom => !_isDiskFull;
+
+    /// <summary>Lets <see cref="Begin"/> try once more after it found no room.</summary>
+    public void RequestRetry() => _isRetryRequested = true;
+
+    /// <summary>Starts preparing a segment, unless one is ready or already being prepared.</summary>
+    /// <param name="sequence">Its number.</param>
+    /// <param name="isInline">Whether to prepare it synchronously.</param>
+    public void Begin(long sequence, bool isInline)
+    {
+        if (_isDiskFull && !_isRetryRequested)
+            return;
+        if (_isDiskFull)
+            Wait();
+        if (_ready is not null || _prepareThread is not null || _failure is not null)
+            return;
+        _isRetryRequested = false;
+        if (isInline)
+        {
+            Prepare(sequence);
+            return;
+        }
+
+        _prepareThread = new Thread(() => Prepare(sequence)) { IsBackground = true, Name = "RaftKv log segment" };
+        _prepareThread.Start();
+    }
+
+    /// <summary>Returns a segment of at least the given size: the prepared segment if it is large enough, or else a new one.</summary>
+    /// <exception cref="StorageFullException">The disk is full. The log is unchanged, and the call can be retried.</exception>
+    /// <exception cref="StorageFailedException">A flush failed, in this call or in the background.</exception>
+    public Segment Take(long sequence, long neededBytes)
+    {
+        Wait();
+        if (_failure is not null)
+            throw new StorageFailedException(_failure.Message, _failure);
+        Segment? ready = _ready;
+        _ready = null;
+        if (ready is not null && ready.Header.FileBytes >= neededBytes)
+            return ready;
+        ready?.Dispose();
+        Segment created = files.Prepare(identity, sequence, neededBytes);
+        _isDiskFull = false;
+        return created;
+    }
+
+    /// <summary>Puts back a segment that was taken, if switching to it failed.</summary>
+    public void Return(Segment segment) => _ready = segment;
+
+    /// <summary>Closes the prepared segment, if there is one. Its file stays.</summary>
+    public void Discard()
+    {
+        Wait();
+        _ready?.Dispose();
+        _ready = null;
+    }
+
+    public void Dispose() => Discard();
+
+    private void Wait()
+    {
+        _prepareThread?.Join();
+        _prepareThread = null;
+    }
+
+    private void Prepare(long sequence)
+    {
+        try
+        {
+            _ready = files.Prepare(identity, sequence, 0);
+            _isDiskFull = false;
+        }
+        catch (StorageFailedException error)
+        {
+            _failure = error;
+        }
+        catch (StorageFullException)
+        {
+            _isDiskFull = true;
+        }
+        catch (StorageException)
+        {
+            // Take tries again when the segment is needed, and reports the error if it persists.
+        }
+        catch (Exception unexpected)
+        {
+            _failure = new StorageFailedException($"The next segment could not be prepared: {unexpected.Message}", unexpected);
+        }
+    }
+}

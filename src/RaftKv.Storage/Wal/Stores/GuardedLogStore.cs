@@ -1,0 +1,153 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>Wraps all calls to an <see cref="ILogStore"/>. It validates the results, and makes no more calls after one has thrown.</summary>
+/// <remarks>Used by one thread at a time.</remarks>
+internal sealed class GuardedLogStore(ILogStore store)
+{
+    private const int RetainedBufferBytesMax = 4 << 20;
+
+    private byte[] _record = [];
+    private StorageFailedException? _failure;
+    private FlushMark? _mark;
+    private long _flushes;
+
+    /// <summary>The store's name in error messages.</summary>
+    public string Name { get; } = store.GetType().Name;
+
+    public bool CanErase => store is IErasableLogStore;
+
+    /// <summary>Counts flushes from now on, both in the store and in a mark outside it.</summary>
+    /// <returns>How many of the flushes in the mark the store has lost.</returns>
+    public long CountFlushes(FlushMark mark)
+    {
+        long storedFlushes = LogStoreRecords.ReadCount(ReadHardState(LogStoreRecords.CountGroup));
+        (_mark, _flushes) = (mark, Math.Max(storedFlushes, mark.Flushes));
+        return _flushes - storedFlushes;
+    }
+
+    /// <summary>Runs an action that changes the store, and then flushes.</summary>
+    /// <exception cref="StorageFailedException">The store threw, now or before.</exception>
+    public void ApplyAndFlush(Action change)
+    {
+        change();
+        if (_mark is not null)
+            WriteHardState(LogStoreRecords.CountGroup, LogStoreRecords.WriteCount(++_flushes));
+        Call(nameof(store.Flush), store.Flush);
+        RecordFlush();
+        if (_record.Length > RetainedBufferBytesMax)
+            _record = [];
+    }
+
+    public void Append(long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
+    {
+        ThrowIfFailed();
+        int bytes = LogStoreRecords.EntryBytes(payload.Length);
+        if (_record.Length < bytes)
+            _record = new byte[bytes];
+        LogStoreRecords.WriteEntry(_record.AsSpan(0, bytes), group, index, tag, kind, payload);
+        try
+        {
+            store.Append(group, index, _record.AsSpan(0, bytes));
+        }
+        catch (Exception e)
+        {
+            throw Fail(nameof(store.Append), e);
+        }
+    }
+
+    public void Truncate(long group, long first) => Call(nameof(store.Truncate), () => store.Truncate(group, first));
+
+    public void Release(long group, long last) => Call(nameof(store.Release), () => store.Release(group, last));
+
+    public void EraseRemoved()
+    {
+        if (store is IErasableLogStore erasable)
+            Call(nameof(erasable.EraseRemoved), erasable.EraseRemoved);
+    }
+
+    public void WriteHardState(long group, byte[] record) => Call(nameof(store.WriteHardState), () => store.WriteHardState(group, record));
+
+    /// <summary>Returns a group's hard state: null if there is none, or empty if the store reports it as damaged.</summary>
+    public byte[]? ReadHardState(long group)
+    {
+        ThrowIfFailed();
+        try
+        {
+            return store.ReadHardState(group);
+        }
+        catch (InvalidDataException)
+        {
+            return [];
+        }
+        catch (Exception e)
+        {
+            throw Fail(nameof(store.ReadHardState), e);
+        }
+    }
+
+    /// <summary>Passes intact entries to a callback, in order, until the callback returns false.</summary>
+    /// <returns>The index of the first missing or damaged entry, or null if there was none.</returns>
+    public long? Read(long group, long first, long last, Func<WalEntry, bool> onEntry)
+    {
+        ThrowIfFailed();
+        long next = first;
+        try
+        {
+            foreach (byte[] record in store.Read(group, first, last))
+            {
+                if (LogStoreRecords.ReadEntry(record, group, next) is not { } entry)
+                    break;
+                if (!onEntry(entry) || next == last)
+                    return null;
+                next++;
+            }
+            return next;
+        }
+        catch (InvalidDataException)
+        {
+            return next;
+        }
+        catch (Exception e)
+        {
+            throw Fail(nameof(store.Read), e);
+        }
+    }
+
+    private void RecordFlush()
+    {
+        try
+        {
+            _mark?.Record(_flushes);
+        }
+        catch (StorageException e)
+        {
+            // The store has the changes and the caller will not learn that, so the log cannot continue.
+            throw _failure = new StorageFailedException($"{_mark!.Path} could not be written: {e.Message}", e);
+        }
+    }
+
+    private void Call(string method, Action call)
+    {
+        ThrowIfFailed();
+        try
+        {
+            call();
+        }
+        catch (Exception e)
+        {
+            throw Fail(method, e);
+        }
+    }
+
+    private void ThrowIfFailed()
+    {
+        if (_failure is not null)
+            throw new StorageFailedException(_failure.Message, _failure.InnerException);
+    }
+
+    // Treats every exception as fatal, even a full disk. The state of the unflushed changes is unknown, and a second flush might succeed without
+    // them.
+    private StorageFailedException Fail(string method, Exception cause) => _failure = new StorageFailedException(
+        $"{Name}.{method} threw {cause.GetType().Name}: {cause.Message.TrimEnd('.')}. This log store is no longer used; "
+        + "fix the cause and reopen it.", cause);
+}

@@ -1,0 +1,81 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>Reads everything in an <see cref="ILogStore"/> and reports any damage, without changing it.</summary>
+internal sealed class LogStoreScanner(GuardedLogStore store)
+{
+    private readonly List<WalDamage> _damage = [];
+    private readonly List<long> _doubtfulGroups = [];
+    private bool _hasLostFlushes;
+
+    public WalRecoveryReport Report =>
+        new() { Damage = _damage, DoubtfulGroups = [.. _doubtfulGroups.Distinct().Order()], MayLackGroups = _hasLostFlushes };
+
+    public static string DescribeLoss(long group, long first, long last) =>
+        (first == last ? $"entry {first} of group {group} is" : $"entries {first} to {last} of group {group} are") + " missing or damaged";
+
+    /// <summary>The log's identity and its groups; null when the store holds no log.</summary>
+    /// <exception cref="StorageException">The list of groups cannot be read.</exception>
+    public (long Identity, long[] Groups)? ReadList()
+    {
+        if (store.ReadHardState(LogStoreRecords.ListGroup) is not { } record)
+            return null;
+        (byte version, long identity, long[] groups) = LogStoreRecords.ReadList(record)
+            ?? throw new StorageCorruptException(
+                store.Name, 0, $"the list of groups, the hard state of group {LogStoreRecords.ListGroup}, is damaged");
+        if (version == LogStoreRecords.Version)
+            return (identity, groups);
+        string description = $"the log has format {version}, but this version reads format {LogStoreRecords.Version}";
+        throw new WalFormatException(new WalDamage(WalDamageKind.NewerFormat, store.Name, 0, 0, description, [], false));
+    }
+
+    /// <summary>
+    /// Compares the store's flush count with the recorded one. If the store has lost flushes, any group may lack entries or have an old hard state.
+    /// </summary>
+    public void CheckFlushCount(FlushMark mark, long[] groups)
+    {
+        if (store.CountFlushes(mark) is not (> 0 and var lost))
+            return;
+        _hasLostFlushes = true;
+        _doubtfulGroups.AddRange(groups);
+        string description = $"its last {lost} of the {mark.Flushes} flushes that {mark.Path} records are lost; deleting that file accepts the loss";
+        _damage.Add(new WalDamage(WalDamageKind.Records, store.Name, 0, 0, description, [], LossIsKnown: false));
+    }
+
+    public StoredGroup ReadGroup(long number)
+    {
+        if (LogStoreRecords.ReadState(store.ReadHardState(number), number) is not var (first, last, state))
+        {
+            _doubtfulGroups.Add(number);
+            AddDamage(0, $"the hard state of group {number} is missing or damaged", new WalLoss(number, 1, 0, State: true));
+            return new StoredGroup(1, default) { MayHaveOrphanEntries = true };
+        }
+        StoredGroup group = new(first, state);
+        while (group.Last < last && store.Read(number, group.Last + 1, last, AddEntry) is { } lost)
+        {
+            group.Add(lost, WriteAheadLog.UnknownTag);
+            RecordLostEntry(number, lost);
+        }
+        return group;
+
+        bool AddEntry(WalEntry entry)
+        {
+            group.Add(entry.Index, entry.Tag);
+            return true;
+        }
+    }
+
+    // Records a lost entry. Consecutive entries are combined into one finding.
+    private void RecordLostEntry(long group, long index)
+    {
+        long first = index;
+        if (_damage is [.., { Lost: [var previous] }] && previous.Group == group && previous.LastIndex == index - 1)
+        {
+            first = previous.FirstIndex;
+            _damage.RemoveAt(_damage.Count - 1);
+        }
+        AddDamage(first, DescribeLoss(group, first, index), new WalLoss(group, first, index, State: false));
+    }
+
+    private void AddDamage(long index, string description, WalLoss loss) =>
+        _damage.Add(new WalDamage(WalDamageKind.Records, store.Name, index, 0, description, [loss], LossIsKnown: !loss.State));
+}

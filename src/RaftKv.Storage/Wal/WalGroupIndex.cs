@@ -1,0 +1,295 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>The location of an entry in a segment.</summary>
+internal readonly record struct EntryLocation(Segment Segment, long Offset, int Length)
+{
+    /// <summary>The length that marks an entry lost to damage. The offset is then where the loss was detected.</summary>
+    public const int Hole = -1;
+}
+
+/// <summary>
+/// What the log keeps in memory of one group: eight bytes for each entry, its runs of equal tags and its state blob.
+/// Guarded by the log's lock.
+/// </summary>
+internal sealed class WalGroupIndex(long group)
+{
+    private readonly List<Extent> _extents = [];
+    private readonly List<(long FirstIndex, long Tag)> _runs = [];
+
+    public long Group => group;
+
+    public long First { get; private set; } = 1;
+
+    public long Last { get; private set; }
+
+    public byte[] State { get; set; } = [];
+
+    public uint EntryCounter { get; set; }
+
+    public uint StateCounter { get; set; }
+
+    /// <summary>Whether a release has not been written to the log yet.</summary>
+    public bool HasUnwrittenRelease { get; set; }
+
+    /// <summary>Whether the group exists only because of a release that has not been written yet.</summary>
+    public bool ExistsOnlyByRelease => HasUnwrittenRelease && EntryCounter == 0 && StateCounter == 0;
+
+    /// <summary>The oldest segment that recovery needs in order to find this group's entries, or the maximum value if the group has none.</summary>
+    public long OldestSegment
+    {
+        get
+        {
+            long oldest = long.MaxValue;
+            foreach (Extent extent in _extents)
+                oldest = Math.Min(oldest, extent.OldestNeededSegment);
+            return oldest;
+        }
+    }
+
+    public bool IsEmpty => Last < First;
+
+    /// <summary>The size of the entries' records.</summary>
+    public long StoredBytes => _extents.Sum(static extent => extent.Bytes);
+
+    /// <summary>Returns the entries' locations, for use outside the log's lock.</summary>
+    public WalGroupIndex CopyLocations()
+    {
+        WalGroupIndex copy = new(group) { First = First, Last = Last };
+        copy._extents.AddRange(_extents.Select(static extent => extent.Slice(extent.FirstIndex, extent.LastIndex)));
+        return copy;
+    }
+
+    /// <summary>Switches to durable copies of all entries. Entries that were released while they were copied stay released.</summary>
+    public void MoveTo(WalGroupIndex copy)
+    {
+        EntryCounter += (uint)(copy.Last - copy.First + 1);
+        copy.ReleaseThrough(First - 1);
+        Invariant.Check(copy.First == First && copy.Last == Last);
+        _extents.Clear();
+        _extents.AddRange(copy._extents);
+    }
+
+    /// <summary>Forgets all entries; the next one has the index after <paramref name="last"/>.</summary>
+    public void Reset(long last)
+    {
+        _extents.Clear();
+        _runs.Clear();
+        First = last + 1;
+        Last = last;
+    }
+
+    public void Add(Segment segment, long index, long tag, long offset, int length) =>
+        Add(segment, index, tag, offset, length, segment.Header.Sequence);
+
+    /// <summary>Adds an entry that is lost.</summary>
+    /// <param name="segment">The segment in which the loss was detected.</param>
+    /// <param name="index">The entry's index.</param>
+    /// <param name="offset">The offset at which the loss was detected.</param>
+    /// <param name="oldestNeededSegment">The oldest segment that recovery needs in order to detect the loss again.</param>
+    public void AddHole(Segment segment, long index, long offset, long oldestNeededSegment) =>
+        Add(segment, index, WriteAheadLog.UnknownTag, offset, EntryLocation.Hole, oldestNeededSegment);
+
+    private void Add(Segment segment, long index, long tag, long offset, int length, long oldestNeededSegment)
+    {
+        if (IsEmpty && index > Last)
+            Reset(index - 1);
+        Invariant.Check(index >= First && index <= Last + 1);
+        if (index <= Last)
+            TruncateFrom(index);
+        if (_extents.Count == 0 || _extents[^1].Segment != segment || _extents[^1].OldestNeededSegment != oldestNeededSegment)
+            _extents.Add(new Extent(segment, index, oldestNeededSegment));
+        _extents[^1].Append(offset, length);
+        if (_runs.Count == 0 || _runs[^1].Tag != tag)
+            _runs.Add((index, tag));
+        Last = index;
+    }
+
+    /// <summary>Moves one entry to a new location, and keeps all other entries. It does nothing if the entry no longer exists.</summary>
+    public void Replace(Segment segment, long index, long tag, long offset, int length)
+    {
+        if (index < First || index > Last)
+            return;
+        int position = _extents.FindIndex(extent => extent.LastIndex >= index);
+        Extent original = _extents[position];
+        // A repair record does not create an entry, so recovery still needs the segment of the original.
+        Extent repaired = new(segment, index, original.OldestNeededSegment);
+        repaired.Append(offset, length);
+        Extent[] parts = [original.Slice(original.FirstIndex, index - 1), repaired, original.Slice(index + 1, original.LastIndex)];
+        _extents.RemoveAt(position);
+        _extents.InsertRange(position, parts.Where(part => part.LastIndex >= part.FirstIndex));
+        ReplaceTag(index, tag);
+    }
+
+    public void ReleaseThrough(long index)
+    {
+        if (index < First)
+            return;
+        if (index >= Last)
+        {
+            Reset(index);
+            return;
+        }
+
+        First = index + 1;
+        while (_extents[0].LastIndex < First)
+            _extents.RemoveAt(0);
+        _extents[0].DropBefore(First);
+        int firstKeptRun = _runs.Count - 1;
+        while (_runs[firstKeptRun].FirstIndex > First)
+            firstKeptRun--;
+        _runs.RemoveRange(0, firstKeptRun);
+    }
+
+    public EntryLocation Locate(long index)
+    {
+        int low = 0;
+        int high = _extents.Count - 1;
+        while (low < high)
+        {
+            int middle = (low + high + 1) / 2;
+            if (_extents[middle].FirstIndex <= index)
+                low = middle;
+            else
+                high = middle - 1;
+        }
+
+        return _extents[low].Locate(index);
+    }
+
+    public long TagAt(long index)
+    {
+        int low = 0;
+        int high = _runs.Count - 1;
+        while (low < high)
+        {
+            int middle = (low + high + 1) / 2;
+            if (_runs[middle].FirstIndex <= index)
+                low = middle;
+            else
+                high = middle - 1;
+        }
+
+        return _runs[low].Tag;
+    }
+
+    public (long FirstIndex, long Tag)[] CopyRuns()
+    {
+        (long FirstIndex, long Tag)[] runs = [.. _runs];
+        if (runs.Length > 0)
+            runs[0].FirstIndex = First;
+        return runs;
+    }
+
+    private void ReplaceTag(long index, long tag)
+    {
+        int position = _runs.FindLastIndex(run => run.FirstIndex <= index);
+        long oldTag = _runs[position].Tag;
+        if (oldTag == tag)
+            return;
+        bool endsRun = index == Last || (position + 1 < _runs.Count && _runs[position + 1].FirstIndex == index + 1);
+        if (!endsRun)
+            _runs.Insert(position + 1, (index + 1, oldTag));
+        if (Math.Max(_runs[position].FirstIndex, First) == index)
+            _runs[position] = (index, tag);
+        else
+            _runs.Insert(++position, (index, tag));
+        if (position + 1 < _runs.Count && _runs[position + 1].Tag == tag)
+            _runs.RemoveAt(position + 1);
+        if (position > 0 && _runs[position - 1].Tag == tag)
+            _runs.RemoveAt(position);
+    }
+
+    private void TruncateFrom(long index)
+    {
+        while (_extents.Count > 0 && _extents[^1].FirstIndex >= index)
+            _extents.RemoveAt(_extents.Count - 1);
+        if (_extents.Count > 0)
+            _extents[^1].TruncateFrom(index);
+        while (_runs.Count > 0 && _runs[^1].FirstIndex >= index)
+            _runs.RemoveAt(_runs.Count - 1);
+        Last = index - 1;
+    }
+
+    /// <summary>Consecutive entries in one segment.</summary>
+    private sealed class Extent(Segment segment, long firstIndex, long oldestNeededSegment)
+    {
+        // Locations are stored in blocks. Only the first block grows, so a short log needs little memory and a long log is never copied.
+        private const int BlockShift = 10;
+        private const int SlotsPerBlock = 1 << BlockShift;
+
+        private readonly List<(uint Offset, int Length)[]> _blocks = [new (uint, int)[4]];
+        private int _start;
+        private int _end;
+
+        public Segment Segment => segment;
+
+        /// <summary>The oldest segment that recovery needs in order to find these entries.</summary>
+        public long OldestNeededSegment => oldestNeededSegment;
+
+        public long FirstIndex => firstIndex + _start;
+
+        public long LastIndex => firstIndex + _end - 1;
+
+        public long Bytes { get; private set; }
+
+        public void Append(long offset, int length)
+        {
+            int block = _end >> BlockShift;
+            if (block == _blocks.Count)
+                _blocks.Add(new (uint, int)[SlotsPerBlock]);
+            int slot = _end & (SlotsPerBlock - 1);
+            (uint Offset, int Length)[] slots = _blocks[block];
+            if (slot == slots.Length)
+            {
+                Array.Resize(ref slots, slots.Length * 2);
+                _blocks[block] = slots;
+            }
+            slots[slot] = ((uint)(offset / RecordHeader.AlignmentBytes), length);
+            _end++;
+            Bytes += SizeOf(length);
+        }
+
+        public EntryLocation Locate(long index)
+        {
+            int slot = (int)(index - firstIndex);
+            (uint offset, int length) = _blocks[slot >> BlockShift][slot & (SlotsPerBlock - 1)];
+            return new EntryLocation(segment, (long)offset * RecordHeader.AlignmentBytes, length);
+        }
+
+        /// <summary>Copies a range of the entries. The copy is empty if the last index is before the first.</summary>
+        public Extent Slice(long first, long last)
+        {
+            Extent slice = new(segment, first, oldestNeededSegment);
+            for (long index = first; index <= last; index++)
+            {
+                EntryLocation location = Locate(index);
+                slice.Append(location.Offset, location.Length);
+            }
+
+            return slice;
+        }
+
+        public void DropBefore(long index)
+        {
+            int firstBlock = _start >> BlockShift;
+            Subtract(FirstIndex, index - 1);
+            _start = Math.Max(_start, (int)(index - firstIndex));
+            for (int block = firstBlock; block < _start >> BlockShift; block++)
+                _blocks[block] = [];
+        }
+
+        public void TruncateFrom(long index)
+        {
+            Subtract(index, LastIndex);
+            _end = Math.Min(_end, (int)(index - firstIndex));
+        }
+
+        private static int SizeOf(int length) => RecordHeader.SizeOf(Math.Max(length, 0));
+
+        private void Subtract(long first, long last)
+        {
+            for (long index = first; index <= last; index++)
+                Bytes -= SizeOf(Locate(index).Length);
+        }
+    }
+}

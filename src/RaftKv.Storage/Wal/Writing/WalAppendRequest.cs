@@ -1,0 +1,69 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>One call to Append and its outcome. Each thread reuses one instance, including its monitor.</summary>
+internal sealed class WalAppendRequest
+{
+    // Under load, the write usually finishes while the thread yields, which is cheaper than sleeping and waking.
+    private const int YieldsBeforeSleep = 16;
+
+    private const int Waiting = 0;
+    private const int Asleep = 1;
+    private const int Leading = 2;
+    private const int Done = 3;
+
+    [ThreadStatic]
+    private static WalAppendRequest? _threadInstance;
+
+    private int _state;
+
+    public WalBatch Batch { get; private set; } = new();
+
+    public StorageException? Error { get; set; }
+
+    public ArgumentException? ValidationError { get; set; }
+
+    public static WalAppendRequest ForCurrentThread(WalBatch batch)
+    {
+        WalAppendRequest request = _threadInstance ??= new WalAppendRequest();
+        request.Reset(batch);
+        return request;
+    }
+
+    public void Reset(WalBatch batch)
+    {
+        Batch = batch;
+        Error = null;
+        ValidationError = null;
+        _state = Waiting;
+    }
+
+    /// <summary>Waits until the batch has an outcome, or until this caller must write for all waiting callers.</summary>
+    /// <returns>Whether this caller must write.</returns>
+    public bool WaitUntilDoneOrLeader()
+    {
+        for (int i = 0; i < YieldsBeforeSleep && Volatile.Read(ref _state) == Waiting; i++)
+            Thread.Yield();
+        if (Interlocked.CompareExchange(ref _state, Asleep, Waiting) == Waiting)
+        {
+            lock (this)
+            {
+                while (Volatile.Read(ref _state) == Asleep)
+                    Monitor.Wait(this);
+            }
+        }
+
+        return Volatile.Read(ref _state) == Leading;
+    }
+
+    public void PromoteToLeader() => Wake(Leading);
+
+    public void Complete() => Wake(Done);
+
+    private void Wake(int state)
+    {
+        if (Interlocked.Exchange(ref _state, state) != Asleep)
+            return;
+        lock (this)
+            Monitor.Pulse(this);
+    }
+}

@@ -1,0 +1,40 @@
+using RaftKv.Backups;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>A file in the simulated target, with the true facts about it. Its name may be wrong, for example because of a wrong clock.</summary>
+internal sealed class SimulatedBackupFile
+{
+    /// <summary>Null for a file that holds no state.</summary>
+    public required BackupName? Name { get; init; }
+
+    /// <summary>The history of the cluster that wrote it.</summary>
+    public required StateLedger Ledger { get; init; }
+
+    /// <summary>The last log entry that its writer had applied.</summary>
+    public required long Index { get; init; }
+
+    /// <summary>The true time at which the upload began.</summary>
+    public required DateTimeOffset Time { get; init; }
+
+    public required bool IsClockCorrect { get; init; }
+
+    /// <summary>The process and the term in which it was written.</summary>
+    public required (object Process, long Term) Writer { get; init; }
+
+    /// <summary>The true time at which a member deleted it.</summary>
+    public DateTimeOffset? DeletedAt { get; set; }
+
+    /// <summary>Whether a member has tried to delete it. The files that this file depends on may then be gone.</summary>
+    public bool IsOutdated { get; set; }
+
+    /// <summary>Whether the target refuses to delete it.</summary>
+    public bool IsLocked { get; set; }
+
+    /// <summary>Whether it is listed but cannot be opened.</summary>
+    public bool IsArchived { get; set; }
+
+    public bool IsGarbled { get; set; }
+
+    public byte[] Bytes { get; set; } = [];
+}

@@ -1,0 +1,41 @@
+using RaftKv.Backups;
+using RaftKv.Encryption;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>The backup encryption keys of a scenario. Successive processes alternate between the settings before and after a change of key.</summary>
+/// <param name="mode">One of <see cref="Modes"/>, or null for no encryption.</param>
+internal sealed class SimulatedBackupKeys(string? mode)
+{
+    private const string FirstKey = "the first backup key of the simulation";
+    private const string SecondKey = "the second backup key of the simulation";
+
+    private int _processes;
+
+    public static IReadOnlyList<string> Modes { get; } = ["encrypted", "enabling", "rotating"];
+
+    /// <summary>The keys to use for a restore.</summary>
+    public (string? Current, string? Previous) ForRestore => (mode is null ? null : FirstKey, mode == "rotating" ? SecondKey : null);
+
+    public (string? Current, string? Previous) ForNextProcess() =>
+        mode is "enabling" or "rotating" && _processes++ % 2 == 0 ? (ForRestore.Previous, FirstKey) : ForRestore;
+
+    public BackupKeys Open() => new(ForRestore.Current, ForRestore.Previous);
+
+    /// <summary>Throws unless the newest state needs only the current key. An operator relies on that to retire the previous key.</summary>
+    public void RequireOneKey(BackupState state, SimulatedBackupTarget target)
+    {
+        if (mode is null || state is not { HasMixedKeys: false, Full: { } full, Last: { } last })
+            return;
+        BackupHistory history = new BackupListing([.. target.Files.Keys]).GetHistory(last.History);
+        foreach (BackupName name in history.Ancestry(last).TakeWhile(file => file.Id != full.Id).Append(full))
+        {
+            if (target.Files.GetValueOrDefault(name) is not { IsGarbled: false } file)
+                continue;
+            using DecryptingStream content = new(new MemoryStream(file.Bytes), name, Open());
+            if (content.KeyId != state.KeyId)
+                throw new SimulationException($"Restore: the newest state needs {name}, which is not encrypted with the current key.");
+        }
+    }
+}

@@ -1,0 +1,74 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>The files of a backup target. Restores read them directly, and members reach them through a <see cref="TargetConnection"/>.</summary>
+/// <param name="random">Chooses which requests of a restore are throttled, and which downloads break.</param>
+internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTarget
+{
+    public SortedDictionary<string, SimulatedBackupFile> Files { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>Every file that was ever stored, in order.</summary>
+    public List<SimulatedBackupFile> Written { get; } = [];
+
+    /// <summary>
+    /// The fault for members' requests, or null: <c>refuses</c>, <c>throttles</c> (refuses half), <c>hangs</c>, <c>drops</c> (responses),
+    /// <c>garbles</c>, <c>locks</c> (refuses deletions), or <c>interrupts</c> (refuses full backups).
+    /// </summary>
+    public string? Fault { get; set; }
+
+    /// <summary>Whether a file was ever garbled, truncated, archived or lost, so that a restore may be refused because of it.</summary>
+    public bool IsDamaged { get; set; }
+
+    /// <summary>Whether a member saved a state that the simulator had silently corrupted. The files then cannot be checked.</summary>
+    public bool HasCorruptState { get; set; }
+
+    public bool CanSeek { get; set; } = true;
+
+    public SimulatedBackupKeys Keys { get; init; } = new(null);
+
+    public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken) => throw UnexpectedWriteError();
+
+    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => Task.FromResult(Open(name, Throttle));
+
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+    {
+        Throttle();
+        return Task.FromResult<IReadOnlyList<string>>([.. Files.Keys]);
+    }
+
+    public Task DeleteAsync(string name, CancellationToken cancellationToken) => throw UnexpectedWriteError();
+
+    /// <param name="name">The file's name.</param>
+    /// <param name="fault">Runs before the file is opened and before each read, and may throw.</param>
+    public Stream Open(string name, Action? fault = null)
+    {
+        fault?.Invoke();
+        SimulatedBackupFile file = Files.GetValueOrDefault(name) ?? throw new FileNotFoundException(name);
+        return file.IsArchived ? throw new InvalidDataException("it is archived") : new Download(file.Bytes, CanSeek, fault);
+    }
+
+    public void Archive(SimulatedBackupFile file) => IsDamaged = file.IsArchived = true;
+
+    public override string ToString() => "the target";
+
+    private static World.SimulationException UnexpectedWriteError() => new("A restore tried to modify the backup target, which it must only read.");
+
+    private void Throttle()
+    {
+        if (random.Chance(0.1))
+            throw new IOException("The target throttles the restore.");
+    }
+
+    private sealed class Download(byte[] bytes, bool canSeek, Action? fault) : MemoryStream(bytes, writable: false)
+    {
+        public override bool CanSeek => canSeek;
+
+        // Return at most a third of the file, so that even a small one can break in the middle.
+        public override int Read(byte[] buffer, int offset, int count)
+        {
+            fault?.Invoke();
+            return base.Read(buffer, offset, Math.Min(count, 1 + ((int)Length / 3)));
+        }
+    }
+}

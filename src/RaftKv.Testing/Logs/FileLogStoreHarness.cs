@@ -1,0 +1,107 @@
+using Microsoft.Win32.SafeHandles;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Testing.Logs;
+
+/// <summary>
+/// A harness for a store in real files. After each flush, it records the pages that are on the disk. A crash copies those to a new directory.
+/// </summary>
+internal sealed class FileLogStoreHarness : LogStoreHarness
+{
+    private readonly Func<string, ILogStore> _open;
+    private readonly string _root;
+    private Dictionary<string, byte[]> _durable = [];
+    private int _boot;
+
+    public FileLogStoreHarness(Func<string, ILogStore> open, string parent)
+    {
+        (_open, _root) = (open, Path.Combine(Path.GetFullPath(parent), $"raftkv-log-{Path.GetRandomFileName()}"));
+        using IStorageDirectory root = OsDirectory.Open(_root);
+        CutsPower = CanDetectDirtyPages(root);
+    }
+
+    public override bool CutsPower { get; }
+
+    private string Folder => Path.Combine(_root, $"{_boot}");
+
+    public override ILogStore Open()
+    {
+        OsDirectory.Open(Folder).Dispose();
+        CaptureDurableState();
+        ILogStore store = _open(Folder);
+        CaptureDurableState();
+        return store;
+    }
+
+    public override bool Flush(ILogStore store, int? stopAt)
+    {
+        store.Flush();
+        CaptureDurableState();
+        return false;
+    }
+
+    public override void Crash()
+    {
+        CaptureDurableState();
+        _boot++;
+        foreach ((string name, byte[] content) in _durable)
+        {
+            using IStorageDirectory folder = OsDirectory.Open(Path.GetDirectoryName(Path.Combine(Folder, name))!);
+            using IStorageFile file = folder.Create(Path.GetFileName(name));
+            file.Write(0, content);
+            file.Flush();
+        }
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        if (Directory.Exists(_root))
+            BusyFiles.DeleteDirectory(_root);
+        base.Dispose(disposing);
+    }
+
+    // Checks whether the system reports dirty pages. It tries three times, because the system may write a page back at any moment.
+    private static bool CanDetectDirtyPages(IStorageDirectory directory)
+    {
+        using IStorageFile file = directory.Create("probe");
+        using SafeFileHandle handle = OsPageCache.Open(Path.Combine(directory.Path, "probe"));
+        for (int attempt = 0; attempt < 3; attempt++)
+        {
+            file.Write(0, [1]);
+            bool wasUnwritten = OsPageCache.IsUnwritten(handle, 0, 1);
+            file.Flush();
+            if (wasUnwritten)
+                return !OsPageCache.IsUnwritten(handle, 0, 1);
+        }
+        return false;
+    }
+
+    private void CaptureDurableState() => _durable = Directory.GetFiles(Folder, "*", SearchOption.AllDirectories)
+        .Select(path => Path.GetRelativePath(Folder, path))
+        .ToDictionary(name => name, name => ReadDurableContent(Path.Combine(Folder, name), _durable.GetValueOrDefault(name, [])));
+
+    private byte[] ReadDurableContent(string path, byte[] previous)
+    {
+        using SafeFileHandle file = OsPageCache.Open(path);
+        byte[] content = new byte[RandomAccess.GetLength(file)];
+        for (int offset = 0, read = 1; offset < content.Length && read > 0; offset += read)
+            read = RandomAccess.Read(file, content.AsSpan(offset), offset);
+        if (!CutsPower || !OsPageCache.IsUnwritten(file, 0, content.Length))
+            return content;
+        int length = Math.Min(previous.Length, content.Length);
+        for (int offset = 0; offset < content.Length; offset += Environment.SystemPageSize)
+        {
+            Span<byte> page = content.AsSpan(offset, Math.Min(Environment.SystemPageSize, content.Length - offset));
+            if (!OsPageCache.IsUnwritten(file, offset, page.Length))
+            {
+                length = Math.Max(length, offset + page.Length);
+                continue;
+            }
+            page.Clear();
+            if (offset < previous.Length)
+                previous.AsSpan(offset, Math.Min(page.Length, previous.Length - offset)).CopyTo(page);
+        }
+        return content[..length];
+    }
+}

@@ -1,0 +1,112 @@
+using RaftKv.Testing.Disk;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>The faults that are scheduled for one disk.</summary>
+internal sealed class DiskFaultPlan
+{
+    private const string StorePrefix = "store/";
+    private const string LogPrefix = "wal/";
+
+    private readonly SortedDictionary<string, List<long>> _logWrites = new(StringComparer.Ordinal);
+
+    /// <summary>The number of the operation at which the power fails, or 0 for none.</summary>
+    public long FatalOperation { get; set; }
+
+    /// <summary>The number of operations on the state machine's files until the power fails, or 0 for never.</summary>
+    public long StoreOperationsLeft { get; set; }
+
+    /// <summary>
+    /// The number of flushes of the state machine's files until the power fails, or 0 for never. The last flush does not take effect.
+    /// </summary>
+    public long StoreFlushesLeft { get; set; }
+
+    /// <summary>Whether the next flush fails.</summary>
+    public bool FlushFails { get; set; }
+
+    /// <summary>Whether the next write fails.</summary>
+    public bool WriteFails { get; set; }
+
+    /// <summary>If set, decides whether the next write to the state machine's files is silently lost or misdirected.</summary>
+    public Func<bool>? MayDamageStore { get; set; }
+
+    /// <summary>If set, decides whether the next write to the log is silently lost or misdirected.</summary>
+    public Func<bool>? MayDamageLog { get; set; }
+
+    /// <summary>Whether the damaged write to the state machine's files is misdirected instead of lost.</summary>
+    public bool MisdirectsStoreWrite { get; set; }
+
+    /// <summary>Whether the damaged write to the log is misdirected instead of lost.</summary>
+    public bool MisdirectsLogWrite { get; set; }
+
+    /// <summary>Whether the disk has ever failed an operation, visibly or silently. A power failure does not count.</summary>
+    public bool HasFailed { get; private set; }
+
+    public DiskFault Next(DiskOperation operation)
+    {
+        DiskFault fault = ChooseFault(operation);
+        HasFailed |= fault is not (DiskFault.None or DiskFault.Crash);
+        return fault;
+    }
+
+    public void Clear()
+    {
+        (FatalOperation, StoreOperationsLeft, StoreFlushesLeft, FlushFails, WriteFails) = (0, 0, 0, false, false);
+        (MayDamageStore, MayDamageLog) = (null, null);
+    }
+
+    /// <summary>Returns the offsets of the writes to a log file, since its header was last written.</summary>
+    public IReadOnlyList<long> WritesOf(string logFile) => _logWrites.TryGetValue(logFile, out List<long>? writes) ? writes : [];
+
+    private DiskFault ChooseFault(DiskOperation operation)
+    {
+        bool isWrite = operation.Kind == DiskOperationKind.Write;
+        bool isLog = operation.Path.StartsWith(LogPrefix, StringComparison.Ordinal);
+        if (isWrite && isLog)
+            RecordLogWrite(operation);
+        if (operation.Number != 0 && operation.Number == FatalOperation)
+            return DiskFault.Crash;
+        bool isStore = operation.Path.StartsWith(StorePrefix, StringComparison.Ordinal);
+        if (isStore && StoreOperationsLeft > 0 && --StoreOperationsLeft == 0)
+            return DiskFault.Crash;
+        bool isFlush = operation.Kind == DiskOperationKind.Flush;
+        if (isStore && isFlush && StoreFlushesLeft > 0 && --StoreFlushesLeft == 0)
+            return DiskFault.Crash;
+        if (FlushFails && isFlush)
+        {
+            FlushFails = false;
+            return DiskFault.Fail;
+        }
+        if (!isWrite)
+            return DiskFault.None;
+        if (WriteFails)
+        {
+            WriteFails = false;
+            return DiskFault.Fail;
+        }
+        if (isLog)
+            return ChooseLogFault(operation);
+        if (MayDamageStore is not { } mayDamage || !isStore)
+            return DiskFault.None;
+        MayDamageStore = null;
+        return !mayDamage() ? DiskFault.None : MisdirectsStoreWrite ? DiskFault.Stray : DiskFault.Lose;
+    }
+
+    // A segment's header is never damaged, because without it the loss would be undetectable.
+    private DiskFault ChooseLogFault(DiskOperation operation)
+    {
+        if (MayDamageLog is not { } mayDamage || operation.Offset == 0)
+            return DiskFault.None;
+        MayDamageLog = null;
+        return !mayDamage() ? DiskFault.None : MisdirectsLogWrite ? DiskFault.StrayNoticeably : DiskFault.LoseNoticeably;
+    }
+
+    private void RecordLogWrite(DiskOperation operation)
+    {
+        if (!_logWrites.TryGetValue(operation.Path, out List<long>? writes))
+            _logWrites.Add(operation.Path, writes = []);
+        if (operation.Offset == 0)
+            writes.Clear();
+        writes.Add(operation.Offset);
+    }
+}

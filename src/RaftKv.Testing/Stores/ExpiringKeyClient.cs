@@ -1,0 +1,119 @@
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+using RaftKv.Transactions;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// A client that puts a key with a <see cref="PutOptions.TimeToLive"/>. No member may delete the key until that time has passed since the write,
+/// however long the call was delayed. At the end of the run, the key must be gone.
+/// </summary>
+internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, long millis)
+{
+    /// <summary>The prefix of these keys.</summary>
+    public const string Prefix = "~expiring/";
+
+    private const long PollMicros = 20_000;
+
+    // Shorter than any request timeout. If a call returns more than this long after its write, it may have failed to renew the lease.
+    private const long RenewalMicrosMax = 400_000;
+
+    private readonly byte[] _key = KeyRange.Bytes(Prefix + name);
+
+    // The last time at which no member had the key, and the revision that wrote it.
+    private long _absentAt = workload.Now;
+    private long? _revision;
+
+    // Leases expire by the leader's clock, so scale by the fastest clock. The check is suspended if a leader has diverged, because it may expire any
+    // lease.
+    private double _clockScale = 1;
+    private bool _isCheckSuspended;
+
+    /// <summary>Adds these clients to half of the random scenarios. They come in bursts, so that they share leases.</summary>
+    public static Scenario Extend(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("expiring");
+        if (random.Chance(0.5))
+            return scenario;
+        List<ScenarioStep> steps = [.. scenario.Steps];
+        for (long at = random.Next(1_000_000L); at < scenario.RunMicros; at += 1 + random.Next(1_500_000L))
+        {
+            (int member, int millis) = (1 + random.Next(scenario.Members), 1 + random.Next(3000));
+            for (int remaining = random.Next(3); remaining >= 0 && at < scenario.RunMicros; remaining--, at += 1 + random.Next(200_000L))
+            {
+                millis = random.Chance(0.3) ? 1 + random.Next(3000) : millis;
+                steps.Add(new ScenarioStep(at, FormattableString.Invariant($"do e{steps.Count} {member} expire {steps.Count} {millis}")));
+            }
+        }
+        return scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
+    }
+
+    public async Task PutAsync(SimulatedNode node, SplittableRandom random)
+    {
+        if (!node.IsWorking)
+            return;
+        (KeyValueStore store, long start) = (workload.Store(node), workload.Now);
+        PutOptions options = new() { TimeToLive = TimeSpan.FromMilliseconds(millis) };
+        Transaction inner = Transaction.When(Compare.Version(Prefix + name).Greater(0)).Else(Operation.Put(Prefix + name, "", options));
+        Task written = random.Chance(0.5)
+            ? store.PutAsync(Prefix + name, "", options).AsTask()
+            : store.TransactAsync(Transaction.Always(Operation.Nested(inner))).AsTask();
+        for (Task finished = KeyValueWorkload.WaitOrExitAsync(written, node); !finished.IsCompleted;)
+        {
+            _ = FindDeletion();
+            await Task.WhenAny(finished, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
+        }
+        _ = FindDeletion();
+        if (written.Exception?.GetBaseException() is { } error && !_isCheckSuspended
+            && error is not (ObjectDisposedException or RaftKvException { Error: not RaftKvError.LeaseNotFound }))
+        {
+            throw new SimulationException($"The put of {Prefix}{name} was refused: {error}");
+        }
+        bool isRenewed = written.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.Store(node) == store
+            && store.Status.Fault is null && workload.Now - _absentAt < RenewalMicrosMax && workload.Now < start + Lifetime;
+        // The write has happened, even if the only member that applied it crashes, and the others lag.
+        long absentAt = _absentAt;
+        while (isRenewed && !_isCheckSuspended && workload.Now < absentAt + Lifetime)
+        {
+            if (FindDeletion() is { } member && !_isCheckSuspended && workload.Now < absentAt + Lifetime)
+                throw new SimulationException($"Member {member} deleted {Prefix}{name} before its time to live of {millis} ms had passed.");
+            await workload.PauseAsync(PollMicros).ConfigureAwait(false);
+        }
+    }
+
+    private long Lifetime => (long)(millis * 1000 * _clockScale);
+
+    // Returns a member that has applied the write and no longer has the key.
+    private NodeId? FindDeletion()
+    {
+        _clockScale = Math.Min(_clockScale, workload.FastestClock);
+        // Suspend the check if a majority of the wall clocks has jumped, because a new leader mistakes that for downtime. The number of voters
+        // changes during a run, and can be one.
+        int jumped = workload.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0);
+        int? voters = workload.Cluster.Leader?.Requests!.Status.Raft.Configuration.Voters.Length;
+        _isCheckSuspended |= !workload.AreAllTrusted || 2 * jumped > voters;
+        foreach (SimulatedNode node in workload.TrustedMembers())
+        {
+            try
+            {
+                using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
+                if (view.Get(_key) is { } pair)
+                    _revision ??= pair.ModRevision;
+                else if (view.Revision >= _revision)
+                    return node.Id;
+            }
+            catch (StorageFailedException) when (node.Disk.IsOff)
+            {
+                // The power failed during this read, so it is unknown whether the member had the key.
+                _isCheckSuspended = true;
+            }
+        }
+        // Advance the time only if all members were read. A damaged member is not read, but it may have applied the write and responded.
+        if (_revision is null && workload.AreAllReadable)
+            _absentAt = workload.Now;
+        return null;
+    }
+}

@@ -1,0 +1,128 @@
+using System.Globalization;
+using System.Text;
+using RaftKv.Coordination;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+using RaftKv.Transactions;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// A client that takes a lock through <see cref="Locks"/>, competing with the <see cref="LeaseLock"/> clients. While its handle reports the lock as
+/// held, it writes its fencing token to a protected key. A former holder's write must never follow a later holder's.
+/// </summary>
+/// <param name="workload">The workload that runs the client.</param>
+/// <param name="name">The lock's name.</param>
+/// <param name="node">The member in whose process the client runs.</param>
+/// <param name="timeToLive">The time to live of the lock's lease.</param>
+internal sealed class LockHandleClient(KeyValueWorkload workload, string name, SimulatedNode node, TimeSpan timeToLive) : ILockHolder
+{
+    private const string FencePrefix = "~fence/";
+    private const long PollMicros = 20_000;
+    private const int Contenders = 6;
+    private const int Rounds = 3;
+    private const long PauseMicros = 500_000;
+    private const long CancelAfterMicrosMax = 4_000_000;
+
+    // A handle gives up its lock 10% early, so the guarantee holds only if its clock is at most 10% slower than any other.
+    private const double ClockRateMin = 0.9;
+
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly IRaftNode? _process = node.Requests;
+    private readonly StateTrust _trust = workload.TrackTrust(node);
+    private LockHandle? _handle;
+    private bool _isCheckSuspended;
+
+    /// <inheritdoc/>
+    public long Token => _handle?.FencingToken ?? 0;
+
+    /// <inheritdoc/>
+    public bool HoldsLock => _handle is { IsHeld: true } && IsProcessAlive && !_isCheckSuspended;
+
+    private bool IsProcessAlive => node.IsWorking && node.Requests == _process;
+
+    /// <summary>Runs several tasks on the given members that repeatedly compete for one lock.</summary>
+    public static Task ContendAsync(KeyValueWorkload workload, string name, SimulatedNode[] nodes, long millis, SplittableRandom random)
+    {
+        return Task.WhenAll(Enumerable.Range(0, Contenders).Select(i => RunContenderAsync(nodes[i % nodes.Length], random.Fork($"{i}"))));
+
+        async Task RunContenderAsync(SimulatedNode node, SplittableRandom taskRandom)
+        {
+            for (int round = 0; round < Rounds; round++)
+            {
+                await new LockHandleClient(workload, name, node, TimeSpan.FromMilliseconds(millis)).HoldAsync(taskRandom).ConfigureAwait(false);
+                await workload.PauseAsync(taskRandom.Next(PauseMicros)).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task HoldAsync(SplittableRandom random)
+    {
+        using CancellationTokenSource cancellation = new();
+        long cancelAt = random.Chance(0.3) ? workload.Now + random.Next(CancelAfterMicrosMax) : long.MaxValue;
+        LockOptions options = new() { TimeToLive = timeToLive, WaitTimeout = WaitTimeout };
+        _handle = await TryCallAsync(locks => locks.AcquireAsync(LeaseLock.Prefix + name, options, cancellation.Token), () =>
+        {
+            if (workload.Now >= cancelAt)
+                cancellation.Cancel();
+        }).ConfigureAwait(false);
+        if (_handle is null)
+            return;
+        if (HoldsLock)
+            workload.RecordLockAcquired(name, this);
+        for (int writes = 1 + random.Next(4); writes > 0 && HoldsLock; writes--)
+        {
+            await WriteAsync().ConfigureAwait(false);
+            for (long until = workload.Now + random.Next((long)timeToLive.TotalMicroseconds); workload.Now < until
+                && IsProcessAlive; CheckAssumptions())
+                await workload.PauseAsync(Math.Min(PollMicros, until - workload.Now)).ConfigureAwait(false);
+        }
+        await TryCallAsync(async _ => (object)await _handle.ReleaseAsync().ConfigureAwait(false)).ConfigureAwait(false);
+    }
+
+    private async Task WriteAsync()
+    {
+        string key = FencePrefix + name;
+        string token = Token.ToString(CultureInfo.InvariantCulture);
+        TransactionResult? written = await TryCallAsync(
+            _ => _handle!.TransactAsync(Transaction.Always(Operation.Get(key), Operation.Put(key, token)))).ConfigureAwait(false);
+        if (written?.Results[0] is RangeResult { Items: [var before] } && !_isCheckSuspended)
+        {
+            long last = long.Parse(Encoding.UTF8.GetString(before.Value.Span), CultureInfo.InvariantCulture);
+            if (last > Token)
+                throw new SimulationException($"The holder of lock {name} with token {token} wrote after the one with token {last}.");
+        }
+    }
+
+    // Returns null if the call failed or was canceled, or if the process is gone. Unexpected errors of a trusted member fail the run.
+    private async Task<T?> TryCallAsync<T>(Func<Locks, ValueTask<T>> call, Action? onPoll = null) where T : class
+    {
+        if (!IsProcessAlive)
+            return null;
+        Task<T> response = call(workload.Store(node).Locks).AsTask();
+        while (!response.IsCompleted && IsProcessAlive)
+        {
+            await Task.WhenAny(response, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
+            CheckAssumptions();
+            onPoll?.Invoke();
+        }
+        if (response.IsCompletedSuccessfully)
+            return await response.ConfigureAwait(false);
+        if (!response.IsCompleted || response.IsCanceled || !_trust.IsTrusted)
+            return null;
+        Exception error = response.Exception!.GetBaseException();
+        return error is RaftKvException or ObjectDisposedException
+            ? null
+            : throw new SimulationException($"Lock {name} was refused: {error}");
+    }
+
+    // Suspends the checks if the lock's assumptions fail: the clocks differ too much, or a diverged leader may expire the lease.
+    private void CheckAssumptions()
+    {
+        double clockScale = node.Conditions.TickMicros / (double)workload.TickMicros;
+        _isCheckSuspended |= !_trust.IsTrusted || !workload.AreAllTrusted || clockScale * ClockRateMin > workload.FastestClock;
+    }
+}

@@ -1,0 +1,42 @@
+using RaftKv.Node;
+using RaftKv.Raft;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>
+/// Wraps a member's state machine. It passes every command to the checks, and then applies it. If a fault requires it, the command is corrupted
+/// first.
+/// </summary>
+internal sealed class CheckedStateMachine(IStateMachine machine, SimulatedNode node, ClusterChecks checks, ProcessProbe probe) : IStateMachine
+{
+    public LogPosition Applied => machine.Applied;
+
+    public LogPosition Durable => machine.Durable;
+
+    public bool CheckpointDue => machine.CheckpointDue;
+
+    public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
+    {
+        foreach (Command command in commands)
+            probe.Check(() => checks.CheckApplied(node.Id, command));
+        try
+        {
+            machine.Apply(node.CommandCorruptor is null ? commands : CorruptCommands(commands), results);
+        }
+        catch (Exception e)
+        {
+            node.MachineFailure = e;
+            throw;
+        }
+    }
+
+    public void Checkpoint() => machine.Checkpoint();
+
+    private Command[] CorruptCommands(ReadOnlySpan<Command> commands)
+    {
+        Command[] corrupted = commands.ToArray();
+        for (int i = 0; i < corrupted.Length && node.CommandCorruptor is { } corrupt; i++)
+            corrupted[i] = corrupt(corrupted[i]);
+        return corrupted;
+    }
+}

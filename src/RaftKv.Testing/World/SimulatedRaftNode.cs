@@ -1,0 +1,153 @@
+using RaftKv.Node;
+using RaftKv.Raft;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>
+/// A simulated member's <see cref="RaftNode"/>, as its application calls it. This class takes the place of the thread pool: each response is an
+/// event of the simulation, and the caller continues inside that event. A program that awaits nothing else is deterministic.
+/// </summary>
+/// <remarks>When the process ends, the requests in flight fail. Writes fail with <see cref="WriteOutcome.Unknown"/>.</remarks>
+internal sealed class SimulatedRaftNode(
+    SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process, RaftNode runtime, SplittableRandom random) : IRaftNode
+{
+    private const double BusyChance = 0.6;
+
+    private readonly LinkedList<Action<RaftKvException>> _inFlight = new();
+    private RaftNodeStatus? _finalStatus;
+
+    public TimeProvider Time => runtime.Time;
+
+    public RaftNodeStatus Status => _finalStatus ?? runtime.Status;
+
+    public NodeId? Leader => _finalStatus is null ? runtime.Leader : null;
+
+    public Task<RaftKvException?> Stopped => field ??= StoppedAsync();
+
+    public ClusterMembers Members => runtime.Members;
+
+    bool IRaftNode.IsShortOfSpace => ((IRaftNode)runtime).IsShortOfSpace;
+
+    public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
+        new(WriteAsync(payload, command => runtime.ProposeAsync(command, cancellationToken)));
+
+    public ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
+        new(WriteAsync(payload, command => AwaitCompletion(runtime.CommitAsync(command, cancellationToken))));
+
+    public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default) =>
+        new(CallAsync(() => AwaitCompletion(runtime.ReadBarrierAsync(cancellationToken))));
+
+    public Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default) =>
+        CallAsync(() => new ValueTask<NodeId>(runtime.TransferLeadershipAsync(target, cancellationToken)));
+
+    public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
+        CallAsync(() => new ValueTask<NodeId>(runtime.WaitForLeaderAsync(cancellationToken)));
+
+    public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
+        CallAsync(() => new ValueTask<LeaderChange>(runtime.WaitForLeaderChangeAsync(known, cancellationToken)));
+
+    async Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
+        await CallAsync(() => AwaitCompletion(new ValueTask(((IRaftNode)runtime).WaitForStatusAsync(condition, cancellationToken)))).InPlace();
+
+    // The simulation decides when the process ends.
+    public Task StopAsync(Func<ValueTask> closeMachine) => closeMachine().AsTask();
+
+    public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => runtime.SendDatagram(to, datagram);
+
+    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => runtime.ReceiveDatagrams(receiver);
+
+    /// <summary>Makes a call inside the process, as soon as it is not paused. Exactly one of the callbacks runs, as a later event.</summary>
+    public void Forward<T>(Func<ValueTask<T>> call, WriteOutcome outcomeOfCrash, Action<T> succeeded, Action<Exception> failed)
+    {
+        if (_finalStatus?.StopReason is { } stopReason)
+        {
+            ScheduleResponse(() => failed(Failure(stopReason, WriteOutcome.NotApplied)));
+            return;
+        }
+        LinkedListNode<Action<RaftKvException>> request = _inFlight.AddLast(reason => failed(Failure(reason, outcomeOfCrash)));
+        process.RunOrDefer(() => _ = RunCallAsync());
+
+        async Task RunCallAsync()
+        {
+            Action respond;
+            try
+            {
+                T result = await call().InPlace();
+                respond = () => succeeded(result);
+            }
+            catch (Exception failure)
+            {
+                respond = () => failed(failure);
+            }
+            if (process.HasEnded)
+                return;
+            _inFlight.Remove(request);
+            ScheduleResponse(respond);
+        }
+    }
+
+    /// <summary>Fails the requests in flight when the process has ended.</summary>
+    public void End()
+    {
+        RaftNodeStatus last = runtime.Status;
+        RaftKvException exitError = new("The member's simulated process is no longer running.", WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.Stopped,
+        };
+        _finalStatus = new RaftNodeStatus
+        {
+            NodeId = last.NodeId,
+            Raft = last.Raft,
+            Applied = last.Applied,
+            ActiveFormat = last.ActiveFormat,
+            PendingProposals = 0,
+            PendingReads = 0,
+            StopReason = last.StopReason ?? exitError,
+        };
+        foreach (Action<RaftKvException> fail in _inFlight)
+            ScheduleResponse(() => fail(_finalStatus.StopReason));
+        _inFlight.Clear();
+    }
+
+    private static RaftKvException Failure(RaftKvException reason, WriteOutcome outcome) =>
+        new(reason.Message, outcome, null, reason) { Error = reason.Error };
+
+    private static async ValueTask<bool> AwaitCompletion(ValueTask call)
+    {
+        await call.InPlace();
+        return true;
+    }
+
+    private Task<RaftKvException?> StoppedAsync()
+    {
+        TaskCompletionSource<RaftKvException?> stopped = new();
+        Forward(() => new ValueTask<RaftKvException?>(runtime.Stopped), WriteOutcome.NotApplied, stopped.SetResult, _ =>
+            stopped.SetResult(_finalStatus!.StopReason));
+        return stopped.Task;
+    }
+
+    private Task<T> WriteAsync<T>(ReadOnlyMemory<byte> payload, Func<ReadOnlyMemory<byte>, ValueTask<T>> write)
+    {
+        cluster.Proposing?.Invoke(payload);
+        // Copy the payload if the process is paused. It makes the call later, when the caller may have reused that memory.
+        ReadOnlyMemory<byte> command = process.IsPaused ? payload.ToArray() : payload;
+        if (Status.StopReason is not null || cluster.NowMicros >= node.OverloadedUntilMicros)
+            return CallAsync(() => write(command), WriteOutcome.Unknown);
+        RaftKvException overload = new("The memory budget for requests is exhausted.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+        if (!random.Chance(BusyChance))
+        {
+            Forward(() => write(command), WriteOutcome.Unknown, static _ => { }, static _ => { });
+            overload = new RaftKvException("The request did not complete before its deadline.", WriteOutcome.Unknown) { Error = RaftKvError.Timeout };
+        }
+        return CallAsync(() => ValueTask.FromException<T>(overload), WriteOutcome.Unknown);
+    }
+
+    private Task<T> CallAsync<T>(Func<ValueTask<T>> call, WriteOutcome outcomeOfCrash = WriteOutcome.NotApplied)
+    {
+        TaskCompletionSource<T> response = new();
+        Forward(call, outcomeOfCrash, response.SetResult, response.SetException);
+        return response.Task;
+    }
+
+    private void ScheduleResponse(Action respond) => cluster.Events.After(0, respond);
+}

@@ -1,0 +1,79 @@
+using System.Net;
+using RaftKv.Node.Driver;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Raft.Messages;
+using RaftKv.Storage;
+using RaftKv.Testing.Network;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>A simulated process's end of the network.</summary>
+internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : ITransport
+{
+    private NodeId[] _peers = [];
+
+    public bool KeepsMessages => false;
+
+    // Simulated connections exist whenever the peer is up, so report the formats of all running members.
+    public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => cluster.SupportedFormats();
+
+    private SimulatedNetwork? Network => process.HasEnded ? null : cluster.Network;
+
+    public void Send(Message message)
+    {
+        if (message.Group == default)
+            cluster.Checks.Elections.OnSend(message);
+        process.CheckDurableBeforeSend(message);
+        Network?.Send(message);
+    }
+
+    public void Announce(GroupId group, LogIndex applied)
+    {
+        foreach (NodeId other in _peers)
+            Network?.SendProgress(node.Id, other, group, applied);
+    }
+
+    public void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers) => _peers = [.. peers.Keys.Where(peer => peer != node.Id).Order()];
+
+    public void SendMembers(NodeId to, MemberNotice notice) => Network?.SendMembers(node.Id, to, notice);
+
+    public void SendRepair(NodeId to, RepairNotice notice) => Network?.SendRepair(node.Id, to, notice);
+
+    public void SendAttestation(NodeId to, AttestationNotice notice) => Network?.SendAttestation(node.Id, to, notice);
+
+    public void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
+    {
+        if (to != node.Id)
+            Network?.SendDatagram(node.Id, to, group, datagram);
+    }
+
+    public void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) =>
+        Network?.Fetch(node.Id, group, order, sink, work =>
+        {
+            if (!process.HasEnded)
+                node.RunDiskWork(() => RunSinkCall(group, order.From, sink, work));
+        });
+
+    public void StopFetching(GroupId group) => Network?.StopFetching(node.Id, group);
+
+    public void Flush()
+    {
+        // Nothing is buffered.
+    }
+
+    // As in production, a snapshot that the state machine rejects only ends the fetch.
+    private void RunSinkCall(GroupId group, NodeId from, ISnapshotSink sink, Action work)
+    {
+        try
+        {
+            work();
+        }
+        catch (StorageException e) when (!node.Disk.IsOff)
+        {
+            cluster.SnapshotRejected?.Invoke(node, from, e);
+            cluster.Network.RemoveFetch(node.Id, group);
+            sink.Abort(e.Message);
+        }
+    }
+}

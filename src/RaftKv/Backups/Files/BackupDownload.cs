@@ -1,0 +1,111 @@
+using System.Runtime.ExceptionServices;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Reads one file of a target for a restore. After a failure it opens the file again, and continues where it stopped. Another thread may read the
+/// beginning ahead of time.
+/// </summary>
+internal sealed class BackupDownload(IBackupTarget target, string name, TargetRetry retry, CancellationToken cancellationToken) : IDisposable
+{
+    /// <summary>The most that <see cref="ReadAhead"/> keeps in memory.</summary>
+    public const int AheadBytesMax = 512 * 1024;
+
+    private const int SmallPieceBytes = 16 * 1024;
+    private const int PieceBytes = 256 * 1024;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<ReadOnlyMemory<byte>> _prefetched = new();
+    private ExceptionDispatchInfo? _failure;
+    private TargetAttempt? _attempt;
+    private Stream? _file;
+    private byte[] _buffer = [];
+    private long _offset;
+    private bool _hasReaderStarted;
+    private bool _hasEnded;
+
+    /// <summary>
+    /// Reads the beginning of the file, unless <see cref="Pieces"/> has begun. A failure is kept, and thrown by <see cref="Pieces"/>.
+    /// </summary>
+    public void ReadAhead()
+    {
+        lock (_lock)
+        {
+            try
+            {
+                while (!_hasReaderStarted && !_hasEnded && _offset < AheadBytesMax)
+                    _prefetched.Enqueue(Fill(new byte[Math.Min(AheadBytesMax - _offset, Math.Max(SmallPieceBytes, _offset))]));
+            }
+            catch (Exception e)
+            {
+                _failure = ExceptionDispatchInfo.Capture(e);
+            }
+        }
+    }
+
+    /// <summary>Returns the file's bytes. Each piece is valid until the next is requested.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Pieces()
+    {
+        lock (_lock)
+            _hasReaderStarted = true;
+        while (_prefetched.TryDequeue(out ReadOnlyMemory<byte> piece))
+            yield return piece;
+        _failure?.Throw();
+        for (bool isFirst = true; !_hasEnded; isFirst = false)
+            yield return Fill(isFirst ? new byte[PieceBytes] : _buffer);
+    }
+
+    /// <summary>Closes the file. Do not call it while another thread is reading ahead.</summary>
+    public void Dispose()
+    {
+        TargetAttempt? attempt = _attempt;
+        (_attempt, _file) = (null, null);
+        attempt?.Dispose();
+    }
+
+    private ReadOnlyMemory<byte> Fill(byte[] buffer)
+    {
+        _buffer = buffer;
+        int filled = 0;
+        while (filled < _buffer.Length && !_hasEnded)
+        {
+            int read = retry.Run(() => Read(_buffer, filled), () => $"Cannot read {name} at offset {_offset}", cancellationToken);
+            (filled, _offset, _hasEnded) = (filled + read, _offset + read, read == 0);
+        }
+        return _buffer.AsMemory(0, filled);
+    }
+
+    private int Read(byte[] buffer, int start)
+    {
+        try
+        {
+            _attempt ??= retry.Begin(cancellationToken);
+            if (_file is null)
+            {
+                _file = _attempt.Open(target, name);
+                Skip(_file, _offset);
+            }
+            Stream file = _file;
+            return _attempt.Call(() => file.Read(buffer, start, buffer.Length - start));
+        }
+        catch
+        {
+            // Replace the buffer, because an abandoned read may still write to it.
+            _buffer = [.. buffer];
+            Dispose();
+            throw;
+        }
+    }
+
+    private void Skip(Stream file, long count)
+    {
+        if (count > 0 && file.CanSeek)
+        {
+            _attempt!.Call(() => file.Seek(count, SeekOrigin.Begin));
+            return;
+        }
+        byte[] skipped = new byte[Math.Min(PieceBytes, count)];
+        for (int read = 1; count > 0 && read > 0; count -= read)
+            read = _attempt!.Call(() => file.Read(skipped, 0, (int)Math.Min(skipped.Length, count)));
+    }
+}

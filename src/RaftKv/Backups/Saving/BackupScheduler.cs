@@ -1,0 +1,362 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+using RaftKv.Records;
+using RaftKv.Storage;
+
+namespace RaftKv.Backups;
+
+/// <summary>Schedules backups while this member is the leader, and cancels those that hang. Reports the backup status on any member.</summary>
+internal sealed class BackupScheduler : IDisposable
+{
+    private const int IntervalsUntilOverdue = 3;
+    private const string GapMessage = "The backups have a gap, so the newest state cannot be restored until a new full backup is complete.";
+
+    private static readonly TimeSpan TickIntervalMax = TimeSpan.FromMilliseconds(250);
+
+    // A new cluster accepts writes shortly before it activates the format that backups need. The final backup waits this long for the format.
+    private static readonly TimeSpan FormatWaitMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FormatPollInterval = TimeSpan.FromMilliseconds(20);
+
+    // How long Dispose waits for the job threads to close their files. A thread that hangs in the target is abandoned.
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
+
+    // Limits how often this member steps down. Otherwise leadership would rotate endlessly if several stores are damaged.
+    private static readonly TimeSpan StepDownIntervalMin = TimeSpan.FromMinutes(10);
+
+    private readonly IRaftNode _node;
+    private readonly KeyValueStateMachine _machine;
+    private readonly StoreReader _reader;
+    private readonly BackupSettings _settings;
+    private readonly DedicatedThreads _threads;
+    private readonly Func<BackupWriter> _createWriter;
+    private readonly BackupKeyMonitor _encryption;
+    private readonly ITimer _timer;
+    private readonly Lock _lock = new();
+    private BackupWriter? _writer;
+    private BackupJob? _round;
+    private BackupJob? _finalRound;
+    private (DateTimeOffset? LastGood, long SeenAt) _lastObserved;
+    private Task _cancellingJobs = Task.CompletedTask;
+    private long? _steppedDownAt;
+    private bool _isRoundRequested;
+    private bool _isClosed;
+    private volatile bool _wasLastLeader;
+    private (long Revision, long Since)? _compactionDelay;
+    private volatile BackupState _state = new();
+
+    public BackupScheduler(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
+    {
+        (_node, _machine, _reader, _settings, _lastObserved) = (node, machine, reader, settings, (null, settings.Timestamp));
+        settings.WarnIfInsideDataDirectory();
+        _threads = new DedicatedThreads(node.Time);
+        _encryption = new BackupKeyMonitor(node, settings, _threads, ReadState);
+        _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _threads);
+        TimeSpan period = settings.Interval / 2 < TickIntervalMax ? settings.Interval / 2 : TickIntervalMax;
+        _timer = node.Time.CreateTimer(static self => ((BackupScheduler)self!).OnTimer(), this, period, period);
+    }
+
+    public BackupStatus Status
+    {
+        get
+        {
+            BackupState state = ReadState();
+            TimeSpan age = Age(state);
+            bool isOverdue = age > (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
+            return new BackupStatus
+            {
+                LastGood = state.LastGood,
+                Revision = state.GoodRevision,
+                Age = age,
+                IsOverdue = isOverdue,
+                Failure = isOverdue && _node.Status is { Raft.Configuration.Identity: 0, StopReason: null } && _node.Leader is not null
+                    ? "The cluster's format is too old for backups: upgrade all members, and activate the format."
+                    : state.Failure ?? _encryption.FindMismatch(state) ?? (state is { Full: null, LastGood: not null } ? GapMessage : null),
+                FailedAt = state.FailedAt,
+                PruningFailure = Volatile.Read(ref _writer)?.Pruner.Failure,
+            };
+        }
+    }
+
+    /// <inheritdoc cref="BackupOptions.Timeout"/>
+    public TimeSpan Timeout => _settings.Timeout;
+
+    /// <summary>Makes a round due now, if this member is the leader.</summary>
+    public void RequestRound()
+    {
+        lock (_lock)
+            _isRoundRequested = true;
+    }
+
+    /// <summary>Describes what the erasure at a revision means for the backups.</summary>
+    public BackupErasure Describe(BackupState state, long erasure)
+    {
+        bool isSaved = erasure > 0 && state.ErasedRevision >= erasure;
+        // The retention drops the older files once it has Keep newer scheduled backups.
+        long missing = _settings.Keep - (state.Generation - state.UnerasedGeneration);
+        double ticks = _settings.Now.UtcTicks + ((double)missing * _settings.FullInterval.Ticks) - state.FullAge.Ticks;
+        DateTimeOffset pruned = new((long)Math.Clamp(ticks, 0, DateTimeOffset.MaxValue.UtcTicks - TimeSpan.TicksPerDay), TimeSpan.Zero);
+        return new BackupErasure { IsSaved = isSaved, Failure = state.Failure, OlderPrunedAt = isSaved ? pruned : null };
+    }
+
+    /// <summary>
+    /// Returns the revision up to which a due compaction may proceed. Revisions that are not backed up yet are kept, unless the backup fails or times
+    /// out.
+    /// </summary>
+    public long AllowCompaction(long dueRevision)
+    {
+        lock (_lock)
+        {
+            long saved = _state.Last?.Revision ?? 0;
+            if (dueRevision <= saved || _state.Failure is not null)
+            {
+                _compactionDelay = null;
+                return dueRevision;
+            }
+            _isRoundRequested = true;
+            if (_compactionDelay?.Revision != saved)
+                _compactionDelay = (saved, _node.Time.GetTimestamp());
+            return _node.Time.GetElapsedTime(_compactionDelay.Value.Since) < _settings.Timeout ? saved : dueRevision;
+        }
+    }
+
+    /// <summary>Saves the remaining changes if this member is the leader, and stops scheduling backups.</summary>
+    /// <param name="timeout">How long to wait for the final backup.</param>
+    public async Task SaveLastAsync(TimeSpan timeout)
+    {
+        long start = _node.Time.GetTimestamp();
+        TimeSpan formatWait = FormatWaitMax < timeout / 2 ? FormatWaitMax : timeout / 2;
+        while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } current && !IsBackupLeader(current)
+            && _node.Time.GetElapsedTime(start) < formatWait)
+            await Task.Delay(FormatPollInterval, _node.Time).InPlace();
+        RaftNodeStatus status = _node.Status;
+        TrackLeader(status);
+        lock (_lock)
+        {
+            if (!_isClosed && IsBackupLeader(status) && _cancellingJobs.IsCompleted && (_writer is null || _writer.Term == status.Raft.Term))
+            {
+                BackupWriter writer = _writer ??= _createWriter();
+                (BackupJob job, Task? previous) = (_finalRound = writer.NewJob(), _round?.Completion);
+                job.Start(() => RunLastAsync(writer, job, previous));
+            }
+            _isClosed = true;
+        }
+        try
+        {
+            TimeSpan remaining = TimeSpan.FromTicks(Math.Max(0, (timeout - _node.Time.GetElapsedTime(start)).Ticks));
+            await (_finalRound?.Completion ?? Task.CompletedTask).WaitAsync(remaining, _node.Time).InPlace();
+        }
+        catch (TimeoutException)
+        {
+            // WarnIfUnsaved reports the missing revisions, unless another leader takes over.
+        }
+        ReadState();
+    }
+
+    /// <summary>Called after the member has stopped. Warns if it was the last leader, and has not saved its newest writes.</summary>
+    public void WarnIfUnsaved()
+    {
+        RaftNodeStatus status = _node.Status;
+        TrackLeader(status);
+        // Without a quorum, a file can be saved but not recorded in the backup state. A restore still finds it.
+        long saved = Math.Max(Math.Max(1, _state.GoodRevision), _writer?.SavedRevision ?? 0);
+        if (_wasLastLeader && _machine.Signal.Revision is var revision && revision > saved)
+            BackupLog.LastUnsaved(_settings.Logger, status.NodeId, saved + 1, revision);
+    }
+
+    public void Dispose()
+    {
+        _timer.Dispose();
+        _encryption.Dispose();
+        Task ended;
+        lock (_lock)
+        {
+            _isClosed = true;
+            ended = CancelJobs(_writer, null);
+        }
+        _threads.Scheduler.Block(ended.WaitAsync(StopTimeout, _threads.Scheduler));
+        // The store closes next, so release the views even of jobs that are still running.
+        foreach (BackupJob job in JobsOf(_writer))
+            job.CloseView();
+    }
+
+    private static bool IsBackupLeader(RaftNodeStatus status) =>
+        status is { LeadingTerm: not null, Raft.Configuration.Identity: not 0, ActiveFormat.Machine: >= MachineFormat.Second };
+
+    private static void Cancel(IEnumerable<BackupJob> jobs)
+    {
+        foreach (BackupJob job in jobs)
+            job.Cancel();
+    }
+
+    // Returns the larger of the age by timestamp and the time since this member first saw the backup. Otherwise a leader with a fast clock could hide
+    // that backups have stopped.
+    private TimeSpan Age(BackupState state)
+    {
+        lock (_lock)
+        {
+            long now = _settings.Timestamp;
+            if (_lastObserved.LastGood != state.LastGood)
+                _lastObserved = (state.LastGood, now);
+            TimeSpan measured = _settings.ElapsedBetween(_lastObserved.SeenAt, now);
+            return _settings.Now - state.LastGood is { } timestampAge && timestampAge > measured ? timestampAge : measured;
+        }
+    }
+
+    private BackupState ReadState()
+    {
+        try
+        {
+            return _state = _reader.Read(BackupState.Read);
+        }
+        catch (RaftKvException)
+        {
+            // The member is not open, has stopped, or is being rebuilt. Report the last known state, whose age keeps growing.
+            return _state;
+        }
+    }
+
+    // Runs on the timer's thread, so it must not block.
+    private void OnTimer()
+    {
+        RaftNodeStatus status = _node.Status;
+        TrackLeader(status);
+        bool isLeader = IsBackupLeader(status);
+        lock (_lock)
+        {
+            if (_isClosed)
+                return;
+            if (_writer is not null && (!isLeader || _writer.Term != status.Raft.Term))
+            {
+                _cancellingJobs = Task.WhenAll(_cancellingJobs, CancelJobs(_writer, null));
+                _writer = null;
+            }
+            // Start no new job while a canceled one still hangs in the target. Otherwise hung threads would accumulate.
+            if (!isLeader || !_cancellingJobs.IsCompleted)
+                return;
+            _isRoundRequested |= _writer is null;
+            BackupWriter writer = _writer ??= _createWriter();
+            if (HasStalled(writer))
+            {
+                _cancellingJobs = CancelJobs(writer, $"{_settings.Target} made no progress for {_settings.Timeout}.");
+                _writer = null;
+            }
+            else if (_round is not { Completion.IsCompleted: false } && (_isRoundRequested || IsDue(writer)))
+            {
+                BackupJob job = writer.NewJob();
+                (_round, _isRoundRequested) = (job, false);
+                job.Start(() => RunAsync(writer, job, isLast: false));
+            }
+        }
+    }
+
+    private void TrackLeader(RaftNodeStatus status)
+    {
+        if (status.Raft.Leader != NodeId.None)
+            _wasLastLeader = status.Raft.Leader == status.NodeId;
+    }
+
+    private bool IsDue(BackupWriter writer) =>
+        _round is not { } last || last.Elapsed >= _settings.Interval
+            || (writer.FullBackupJob is { Completion.IsCompleted: true } && _state.Failure is null);
+
+    // A deletion that hangs is reported by the pruner, and does not fail the backup.
+    private bool HasStalled(BackupWriter writer) => Array.Exists(
+        JobsOf(writer), job => job != writer.Pruner.Job && job.Completion is { IsCompleted: false } && job.TimeSinceProgress > _settings.Timeout);
+
+    private BackupJob[] JobsOf(BackupWriter? writer) => [.. ((BackupJob?[])[_round, _finalRound]).OfType<BackupJob>(), .. writer?.Jobs ?? []];
+
+    // Cancels the writer's jobs, and completes when their threads have exited. Cancellation runs the target's callbacks, so it gets its own thread.
+    private Task CancelJobs(BackupWriter? writer, string? failure)
+    {
+        BackupJob[] jobs = JobsOf(writer);
+        return writer is null ? _cancellingJobs : _threads.Run(async () =>
+        {
+            Cancel(jobs);
+            if (failure is not null)
+                await FailAsync(writer, failure).InPlace();
+            await WaitForAsync(jobs).InPlace();
+            // A round may have started a job meanwhile.
+            Cancel(writer.Jobs);
+            await WaitForAsync(writer.Jobs).InPlace();
+        });
+    }
+
+    // Waits for the jobs, and ignores their failures.
+    private async Task WaitForAsync(IEnumerable<BackupJob> jobs)
+    {
+        foreach (BackupJob job in jobs)
+        {
+            await _threads.Wait(Task.WhenAny(job.Completion ?? Task.CompletedTask));
+            _ = job.Completion?.Exception;
+        }
+    }
+
+    private async Task RunLastAsync(BackupWriter writer, BackupJob job, Task? previous)
+    {
+        await _threads.Wait(previous ?? Task.CompletedTask);
+        await RunAsync(writer, job, isLast: true).InPlace();
+        // Changes can only be restored on top of a full backup, so wait for it. Try twice, because a compaction may leave a new gap while it runs.
+        for (int tries = 0; tries < 2 && writer.FullBackupJob is { } full && !job.IsCancelled && !IsSaved(); tries++)
+        {
+            await WaitForAsync([full]).InPlace();
+            await RunAsync(writer, job, isLast: true).InPlace();
+        }
+
+        bool IsSaved() => _state is { Full: not null, Last: { } last } && last.Revision >= _machine.Store.CompactedRevision;
+    }
+
+    private async Task RunAsync(BackupWriter writer, BackupJob job, bool isLast)
+    {
+        BackgroundTrace.Suppress();
+        bool isDamaged;
+        try
+        {
+            _state = await writer.RunRoundAsync(job, isLast).InPlace();
+            isDamaged = writer.HasFoundDamage;
+        }
+        catch (Exception e)
+        {
+            isDamaged = e is RaftKvException { Error: RaftKvError.Storage, InnerException: StorageCorruptException or StorageIoException };
+            // The target may be application code, so catch everything. Cluster failures are not recorded: requests report them, and the backup's age
+            // grows.
+            if (!job.IsCancelled && e is not RaftKvException { Error: not RaftKvError.Storage })
+                await FailAsync(writer, e.Message).InPlace();
+        }
+        if (isDamaged && !isLast)
+            await StepDownAsync().InPlace();
+    }
+
+    // Hands leadership to another member. The node can repair a damaged page, but a device that fails reads would fail every backup on this member.
+    private async Task StepDownAsync()
+    {
+        if (_steppedDownAt is { } at && _node.Time.GetElapsedTime(at) < StepDownIntervalMin)
+            return;
+        _steppedDownAt = _node.Time.GetTimestamp();
+        try
+        {
+            await _threads.Wait(_node.TransferLeadershipAsync());
+        }
+        catch (RaftKvException)
+        {
+            // No other member can take over now. The damage is logged, and the backup is reported as overdue.
+        }
+    }
+
+    private async Task FailAsync(BackupWriter writer, string failure)
+    {
+        BackgroundTrace.Suppress();
+        try
+        {
+            _state = await writer.FailAsync(failure).InPlace();
+        }
+        catch (RaftKvException)
+        {
+            // The failure is already logged, and the next round will report it again.
+        }
+    }
+}

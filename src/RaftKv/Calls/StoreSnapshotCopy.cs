@@ -1,0 +1,70 @@
+using RaftKv.Commands;
+using RaftKv.Encryption;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Calls;
+
+/// <summary>A point-in-time copy of the store that can be written to a stream. It is encrypted if there is a key.</summary>
+internal sealed class StoreSnapshotCopy : IDisposable
+{
+    private const int PieceBytes = 1024 * 1024;
+
+    private readonly StoreReader _reader;
+    private readonly MvccStore _store;
+    private readonly StoreExport _export;
+    private readonly BackupKey? _key;
+
+    private StoreSnapshotCopy(StoreReader reader, MvccStore store, bool isDump, BackupKey? key) =>
+        (_reader, _store, _export, _key) = (reader, store, new StoreExport(store.BeginBackup(), isDump), key);
+
+    public long Revision => _export.Backup.Revision;
+
+    /// <summary>The size of the copy if it is the store's file. For a compressed copy, it is only an estimate.</summary>
+    public long FileBytes => _key is null ? _export.Backup.Length : EncryptedFormat.FileBytes(_export.Backup.Length);
+
+    /// <summary>Takes a checkpoint, and opens it for copying.</summary>
+    public static StoreSnapshotCopy Begin(KeyValueStateMachine machine, StoreReader reader, int activeFormat, BackupKey? key) => reader.Use(store =>
+    {
+        machine.Checkpoint();
+        return new StoreSnapshotCopy(reader, store, MachineFormat.CompressesCopies(activeFormat), key);
+    });
+
+    /// <summary>Returns the file in chunks of at most the given size, or of one encrypted part. Each is valid until the next is requested.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Pieces(int pieceBytes) =>
+        FileEncryptor.Encrypt(_key, EncryptedFormat.SingleFileName, PlainPieces(pieceBytes));
+
+    /// <summary>Writes the copy, and returns its length.</summary>
+    public async Task<long> WriteAsync(Stream destination, CancellationToken cancellationToken)
+    {
+        long length = 0;
+        foreach (ReadOnlyMemory<byte> piece in Pieces(PieceBytes))
+        {
+            await destination.WriteAsync(piece, cancellationToken).ConfigureAwait(false);
+            length += piece.Length;
+        }
+        return length;
+    }
+
+    public void Dispose() => _export.Dispose();
+
+    private IEnumerable<ReadOnlyMemory<byte>> PlainPieces(int pieceBytes)
+    {
+        byte[] buffer = new byte[pieceBytes];
+        for (long offset = 0; Read(offset, buffer) is > 0 and var count; offset += count)
+            yield return buffer.AsMemory(0, count);
+    }
+
+    // The store may be replaced or closed between two reads, so each read checks it.
+    private int Read(long offset, Memory<byte> piece) => _reader.Use(store =>
+    {
+        if (store != _store)
+        {
+            throw new RaftKvException(
+                "The backup was interrupted, because the store was replaced by a snapshot from another member.", WriteOutcome.NotApplied)
+            {
+                Error = RaftKvError.Busy,
+            };
+        }
+        return _export.Read(offset, piece.Span);
+    });
+}

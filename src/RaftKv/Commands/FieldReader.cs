@@ -1,0 +1,92 @@
+using System.Buffers.Binary;
+
+namespace RaftKv.Commands;
+
+/// <summary>
+/// Reads fields from untrusted bytes, and never throws. A missing or invalid field sets <see cref="Failed"/> permanently, and all later reads return
+/// empty values.
+/// </summary>
+/// <remarks>Byte fields are slices of the source, so the caller must not change the source while they are in use.</remarks>
+internal struct FieldReader(ReadOnlyMemory<byte> source)
+{
+    private readonly ReadOnlyMemory<byte> _source = source;
+    private int _position;
+
+    public bool Failed { get; private set; }
+
+    /// <summary>The source's format. The decoder sets it for its own use.</summary>
+    public int Format { get; set; }
+
+    public readonly int Remaining => Failed ? 0 : _source.Length - _position;
+
+    /// <summary>Whether all bytes were read without an error.</summary>
+    public readonly bool Complete => !Failed && _position == _source.Length;
+
+    public void Fail() => Failed = true;
+
+    public byte Byte()
+    {
+        if (Remaining < 1)
+        {
+            Fail();
+            return 0;
+        }
+        return _source.Span[_position++];
+    }
+
+    public bool Flag()
+    {
+        byte value = Byte();
+        if (value > 1)
+            Fail();
+        return value == 1;
+    }
+
+    /// <summary>Reads a number from 0 to <paramref name="max"/>.</summary>
+    public long Varint(long max)
+    {
+        ReadOnlySpan<byte> rest = _source.Span[_position..];
+        ulong value = 0;
+        for (int i = 0; i < Math.Min(9, Remaining); i++)
+        {
+            value |= (ulong)(rest[i] & 0x7F) << (7 * i);
+            if (rest[i] >= 0x80)
+                continue;
+            _position += i + 1;
+            if (value > (ulong)max)
+                break;
+            return (long)value;
+        }
+        Fail();
+        return 0;
+    }
+
+    public long Fixed()
+    {
+        if (Remaining < 8)
+        {
+            Fail();
+            return 0;
+        }
+        long value = BinaryPrimitives.ReadInt64LittleEndian(_source.Span[_position..]);
+        _position += 8;
+        return value;
+    }
+
+    public long Lease() => Flag() ? Fixed() : 0;
+
+    public ReadOnlyMemory<byte> Bytes()
+    {
+        int length = (int)Varint(Remaining);
+        if (length > Remaining)
+            Fail();
+        if (Failed)
+            return default;
+        ReadOnlyMemory<byte> value = _source.Slice(_position, length);
+        _position += length;
+        return value;
+    }
+
+    /// <summary>Reads a count of items. Each item takes at least one byte, so a count above the remaining bytes is invalid.</summary>
+    public int Count(int max) => (int)Varint(Math.Min(max, Remaining));
+}

@@ -1,0 +1,33 @@
+namespace RaftKv.Commands;
+
+/// <summary>Allocates short-lived responses. Small ones share an array, which stays alive as long as any of them does. Not thread-safe.</summary>
+internal sealed class ResponseAllocator
+{
+    /// <summary>Larger responses get an array of their own.</summary>
+    public const int ResponseBytesMax = 128;
+
+    // Bounds the memory that one unread response can keep alive.
+    private const int ArrayBytes = 2048;
+
+    private byte[] _array = [];
+    private int _used;
+
+    /// <summary>The writer that is reused to measure and write each response.</summary>
+    public FieldWriter Writer { get; } = new();
+
+    /// <summary>Reserves space for the response that the writer has measured.</summary>
+    public void Begin(FieldWriter writer)
+    {
+        if (_used + writer.Length > _array.Length)
+            (_array, _used) = (GC.AllocateUninitializedArray<byte>(ArrayBytes), 0);
+        writer.Begin(_array, _used);
+    }
+
+    /// <summary>Returns the response that was written.</summary>
+    public ReadOnlyMemory<byte> End(FieldWriter writer)
+    {
+        ReadOnlyMemory<byte> response = writer.Detach();
+        _used += response.Length;
+        return response;
+    }
+}

@@ -1,0 +1,196 @@
+using Microsoft.Extensions.Logging;
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Node.Telemetry;
+using RaftKv.Raft;
+
+namespace RaftKv.Housekeeping;
+
+/// <summary>
+/// Maintains the store while this member is the leader: raises alarms, clears them when their cause is gone, and compacts old history. It proposes
+/// one command at a time, and retries a failure in the next pass.
+/// </summary>
+internal sealed class MaintenanceScheduler : IDisposable
+{
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
+
+    // A second of writes can exceed a small quota, and writers wait while history is dropped for them.
+    private static readonly TimeSpan _busyInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly IRaftNode _node;
+    private readonly KeyValueStateMachine _machine;
+    private readonly StoreSpace _space;
+    private readonly StoreProposer _proposer;
+    private readonly TimeSpan _attestationInterval;
+    private readonly long _revisionsMax;
+    private readonly TimeSpan _compactionInterval;
+    private readonly bool _keepsAlarms;
+    private readonly HistorySamples? _samples;
+    private readonly HistorySizeMonitor _historySize;
+    private readonly ILogger _logger;
+    private readonly TimeProvider _time;
+    private readonly long _start;
+    private readonly ITimer _timer;
+    private readonly Lock _lock = new();
+    private bool _isProposing;
+    private TimeSpan _compactedAt;
+    private (long Revision, long SeenAt) _lastWrite;
+
+    // The current term, and the time since which this member has been the leader without finding that the members' states differ.
+    private Term _term;
+    private TimeSpan _consistentSince;
+
+    public MaintenanceScheduler(
+        IRaftNode node, KeyValueStateMachine machine, StoreSpace space, StoreProposer proposer, HistorySizeMonitor size, KeyValueStoreOptions options)
+    {
+        (_node, _machine, _space, _proposer, _historySize) = (node, machine, space, proposer, size);
+        (_attestationInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);
+        (_revisionsMax, _keepsAlarms) = (options.HistoryRevisionsMax, options.AlarmsStay);
+        _samples = options.HistoryTimeMax > TimeSpan.Zero ? new HistorySamples(options.HistoryTimeMax) : null;
+        _logger = StoreLog.Of(options);
+        _time = options.TimeProvider == options.MemberTime ? node.Time : options.TimeProvider;
+        _start = _time.GetTimestamp();
+        _timer = node.Time.CreateTimer(static self => ((MaintenanceScheduler)self!).Tick(), this, _interval, _interval);
+    }
+
+    /// <summary>Given the revision that is due for compaction, returns the revision that may be compacted now. Null allows all of it.</summary>
+    public Func<long, long>? AllowCompaction { get; init; }
+
+    /// <summary>Called at each pass while the member is the leader. It must not block.</summary>
+    public required Action<RaftNodeStatus> OnLeaderTick { get; init; }
+
+    /// <summary>Called at each pass while the member is a witness.</summary>
+    public Action? OnWitnessTick { get; set; }
+
+    public void Dispose() => _timer.Dispose();
+
+    // Followers sample the revision too, so that a new leader knows which revisions are old.
+    private void Tick()
+    {
+        StoreCommand? command;
+        if (_node.Status.IsWitness)
+            OnWitnessTick?.Invoke();
+        if (_machine.IsOpen && _node.Status.StopReason is null)
+            _historySize.Update(_machine.Store.UsedBytes);
+        bool isLeader = _node.Status.LeadingTerm is not null;
+        if (isLeader)
+            OnLeaderTick(_node.Status);
+        // Writes continue during the pass. Read this first, so that no alarm is raised before the history was considered.
+        bool isFull = isLeader && _space.IsFull;
+        bool dropsHistory = isLeader && (isFull || _space.IsNearlyFull || _space.MustShrink) && _historySize.Policy.CanDropHistoryForWrites();
+        lock (_lock)
+        {
+            TimeSpan now = _time.GetElapsedTime(_start);
+            _samples?.Record(now, _machine.Signal.Revision);
+            RaftNodeStatus status = _node.Status;
+            if (status.LeadingTerm is not { } term)
+                return;
+            if (status.IsStateDisputed || term != _term)
+                (_term, _consistentSince) = (term, now);
+            command = _isProposing ? null
+                : NextAlarmCommand(status, now, isFull, dropsHistory)
+                    ?? (StoreCommand?)NextCompaction(now, dropsHistory) ?? NextRecordCommand(status);
+            _isProposing |= command is not null;
+            if (dropsHistory || (_space.HasQuota && _historySize.BytesMax > 0))
+                ShortenIntervalAfterWrites();
+        }
+        if (command is not null)
+            _ = ProposeAsync(command);
+    }
+
+    private void ShortenIntervalAfterWrites()
+    {
+        if (_lastWrite.Revision != _machine.Signal.Revision)
+            _lastWrite = (_machine.Signal.Revision, _node.Time.GetTimestamp());
+        if (_node.Time.GetElapsedTime(_lastWrite.SeenAt) < _interval)
+            _timer.Change(_busyInterval, _interval);
+    }
+
+    private ChangeAlarmCommand? NextAlarmCommand(RaftNodeStatus status, TimeSpan now, bool isFull, bool dropsHistory)
+    {
+        if (status.ActiveFormat.Machine < MachineFormat.Second)
+            return null;
+        IReadOnlyList<StoreAlarm> alarms = _machine.Alarms;
+        bool mayShrink = dropsHistory && (_machine.Store.CompactedRevision < _machine.Signal.Revision || _machine.Store.CompactionPending);
+        if (isFull && !mayShrink && _space.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
+            return Raise(AlarmKind.NoSpace);
+        // Propose the alarm even if it is already active, because members compare their states only while new entries are applied.
+        if (status.IsStateDisputed)
+            return Raise(AlarmKind.Corrupt);
+        StoreAlarm? cleared = alarms.FirstOrDefault(alarm => alarm.EndsByItself && IsResolved(alarm.Kind, now));
+        return cleared is null ? null : new ChangeAlarmCommand(cleared, clears: true);
+    }
+
+    private ChangeRecordsCommand? NextRecordCommand(RaftNodeStatus status) =>
+        status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0 ? _historySize.Policy.PendingRecord : null;
+
+    private ChangeAlarmCommand Raise(AlarmKind kind) =>
+        new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_keepsAlarms }, clears: false);
+
+    // Corrupt is cleared only after the leader has compared the whole store and found no difference. It waits twice as long as one comparison takes.
+    private bool IsResolved(AlarmKind kind, TimeSpan now)
+    {
+        if (kind == AlarmKind.NoSpace)
+            return _space.HasRoom;
+        long slices = 2 + (_machine.Store.UsedBytes / StoreSlice.SliceBytes);
+        return _attestationInterval > TimeSpan.Zero && now - _consistentSince > 2 * slices * _attestationInterval;
+    }
+
+    private CompactCommand? NextCompaction(TimeSpan now, bool dropsHistory)
+    {
+        long compacted = Math.Max(1, _machine.Store.CompactedRevision);
+        long target = 0;
+        if (now - _compactedAt >= _compactionInterval)
+        {
+            // Restart the interval even if nothing is due now, so that a burst of writes is not compacted as soon as it arrives.
+            _compactedAt = _samples is { ExpiredRevision: 0 } ? _compactedAt : now;
+            target = _samples?.ExpiredRevision ?? 0;
+            // Compact in steps of an eighth of the limit, rather than spending a log entry on every revision.
+            if (_revisionsMax > 0 && _machine.Signal.Revision - _revisionsMax - compacted >= Math.Max(1, _revisionsMax / 8))
+                target = Math.Max(target, _machine.Signal.Revision - _revisionsMax);
+        }
+        target = Math.Max(target, _historySize.RevisionToCompact);
+        // Until writers have to wait, drop only the older half, so that watches that are slightly behind continue.
+        if (dropsHistory && !_machine.Store.CompactionPending)
+            target = Math.Max(target, _space.MustShrink ? _machine.Signal.Revision : (compacted + _machine.Signal.Revision + 1) / 2);
+        if (target > compacted && AllowCompaction is not null)
+            target = AllowCompaction(target);
+        return target > compacted ? new CompactCommand(target) : null;
+    }
+
+    private async Task ProposeAsync(StoreCommand command)
+    {
+        BackgroundTrace.Suppress();
+        bool shouldReport = command is not ChangeAlarmCommand { Clears: false } raised || !_machine.Alarms.Contains(raised.Alarm);
+        try
+        {
+            StoreResult result = await _proposer.ProposeOnceAsync(command).InPlace();
+            if (shouldReport && result.Status == StoreStatus.Applied)
+                Report(command);
+        }
+        catch (RaftKvException)
+        {
+            // Ignore the failure. The next pass, on this or another leader, determines again what is due.
+        }
+        finally
+        {
+            lock (_lock)
+                _isProposing = false;
+        }
+    }
+
+    private void Report(StoreCommand command)
+    {
+        NodeId node = _node.Status.NodeId;
+        if (command is ChangeRecordsCommand)
+            _historySize.Policy.IsRecorded = true;
+        else if (command is CompactCommand compaction)
+            StoreLog.Compacted(_logger, node, compaction.Revision);
+        else if (command is ChangeAlarmCommand { Clears: true } cleared)
+            StoreLog.AlarmEnded(_logger, node, cleared.Alarm.Kind);
+        else if (command is ChangeAlarmCommand raised)
+            StoreLog.AlarmRaised(_logger, node, raised.Alarm.Kind);
+    }
+}

@@ -1,0 +1,17 @@
+namespace RaftKv.Leases;
+
+/// <summary>The result of a request about a lease.</summary>
+internal enum LeaseOutcome : byte
+{
+    /// <summary>The member is not the leader, so the request must be sent again.</summary>
+    Retry = 0,
+
+    /// <summary>The lease exists, and was renewed if that was requested.</summary>
+    Alive = 1,
+
+    /// <summary>The lease does not exist.</summary>
+    NotFound = 2,
+}
+
+/// <summary>The leader's response about one lease. Times are in milliseconds.</summary>
+internal readonly record struct LeaderLeaseResponse(LeaseOutcome Outcome, long TimeToLive, long Remaining);

@@ -1,0 +1,34 @@
+namespace RaftKv;
+
+/// <summary>How a failed request may be retried.</summary>
+internal enum Retry : byte
+{
+    /// <summary>Do not retry: the request would fail again on any member.</summary>
+    Never = 0,
+
+    /// <summary>Retry on another member.</summary>
+    Elsewhere = 1,
+
+    /// <summary>Retry after a delay, possibly on another member.</summary>
+    Later = 2,
+
+    /// <summary>Retry with a new authentication token.</summary>
+    WithToken = 3,
+}
+
+/// <summary>The classification of a failed attempt.</summary>
+/// <param name="Error">Why the attempt failed.</param>
+/// <param name="Retry">How the request may be retried.</param>
+/// <param name="Outcome">Whether a write may have been applied.</param>
+internal readonly record struct RetryDecision(RaftKvError Error, Retry Retry, WriteOutcome Outcome)
+{
+    /// <summary>Whether the outcome comes from the session's record of the write, and so covers all earlier attempts too.</summary>
+    public bool IsFinal { get; init; }
+
+    /// <summary>Whether the write's outcome is unknown after this attempt. <paramref name="wasInDoubt"/> is whether it was unknown before.</summary>
+    public bool LeavesOutcomeUnknown(bool wasInDoubt) => (wasInDoubt && !IsFinal) || Outcome == WriteOutcome.Unknown;
+
+    /// <summary>The outcome for the caller if this attempt is the last one.</summary>
+    public WriteOutcome OutcomeFor(bool isInDoubt) =>
+        Outcome == WriteOutcome.Applied ? WriteOutcome.Applied : isInDoubt ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
+}

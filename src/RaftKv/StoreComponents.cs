@@ -1,0 +1,304 @@
+using System.Diagnostics.CodeAnalysis;
+using RaftKv.Backups;
+using RaftKv.Calls;
+using RaftKv.Diagnostics;
+using RaftKv.Erasure;
+using RaftKv.Housekeeping;
+using RaftKv.Leases;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Objects;
+using RaftKv.Operations;
+using RaftKv.Raft;
+using RaftKv.Records;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Transactions;
+using RaftKv.Watch;
+
+namespace RaftKv;
+
+/// <summary>Creates the components behind a <see cref="KeyValueStore"/>, connects them to each other, and closes them.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "CloseAsync disposes the parts.")]
+internal sealed class StoreComponents
+{
+    private readonly KeyValueStoreOptions _options;
+    private readonly MaintenanceScheduler _maintenance;
+    private readonly WriteAdmission _admission;
+    private readonly ErasureStarter _erasureStarter;
+    private MemberEraser? _eraser;
+    private StoreMetrics? _metrics;
+    private long _closingSince;
+
+    public StoreComponents(DeferredNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
+    {
+        (Node, Machine, _options) = (node, machine, options);
+        Rules = new RequestRules(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
+        Reader = new StoreReader(machine, node);
+        Memory = options.DivideMemory();
+        machine.Settings = CreateApplySettings();
+        HistoryPolicy policy = new(node, Reader, options, () => node.Member is { IsConfiguredInitialMember: true });
+        StoreSpace space = new(node, machine, options.StoreBytesMax);
+        _admission = new WriteAdmission(node, machine, space, policy.CanDropHistoryForWrites);
+        Proposer = new StoreProposer(node, Rules, _admission, node.CallTimeout, Memory.RequestBytes);
+        Alarms = new StoreAlarms(node, machine, Proposer);
+        History = new HistorySizeMonitor(node, Reader, policy, StoreLog.Of(options));
+        Records = new StoreRecords(Reader, Proposer);
+        if (options.Backup is { } backup)
+            Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backup));
+        FormerMembers = new FormerMembers(node, Records);
+        _maintenance = new MaintenanceScheduler(node, machine, space, Proposer, History, options)
+        {
+            AllowCompaction = Backups is null ? null : Backups.AllowCompaction,
+            OnLeaderTick = FormerMembers.Trim,
+        };
+        TimeProvider? leaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
+        CustomLeaseTime = leaseTime == node.Time ? null : leaseTime;
+        Leases = new StoreLeases(node, machine, Reader, Proposer, CustomLeaseTime);
+        SharedLeases shared = new(Leases, CustomLeaseTime ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
+        ExpiringWrites = new ExpiringWrites(Rules, Proposer, shared);
+        Proposer.BeforeProposal = Leases.Gate.DelayAsync;
+        Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.WaiterOptions);
+        (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.OnStoreClosed);
+        machine.Compacting += Watches.ReadBeforeCompaction;
+        _maintenance.OnWitnessTick = Watches.Interrupt;
+        MemberInspector inspector = new(node, machine, Reader, options, () => Status, AddFacts, () => Backups?.Status);
+        Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
+        Objects = new ObjectHub(CreateObjectHost());
+        ObjectOperations = new ObjectOperations(Objects);
+        Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
+        ErasureWaiter waiter = new(node, machine.ErasureProgress);
+        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, waiter, Backups, StoreLog.Of(options));
+        Erasure = new StoreErasure(node, Reader, _erasureStarter, waiter, Backups, member => Diagnostics.NameOf(member));
+        if (node.IsOpen)
+            SubscribeToErasures();
+        node.ReceiveDatagrams(RouteDatagram);
+        node.Opened = () =>
+        {
+            _metrics = new StoreMetrics(machine, Watches, () => Leases.ExpiredCount, () => Backups?.Status, options, node.Status.NodeId);
+            Leases.Start();
+            SubscribeToErasures();
+        };
+        Completion = MonitorNodeAsync();
+        // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
+        _ = Completion.ContinueWith(
+            static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+    }
+
+    public DeferredNode Node { get; }
+
+    public KeyValueStateMachine Machine { get; }
+
+    public RequestRules Rules { get; }
+
+    public StoreReader Reader { get; }
+
+    public StoreProposer Proposer { get; }
+
+    public StoreMemory Memory { get; }
+
+    public StoreAlarms Alarms { get; }
+
+    public HistorySizeMonitor History { get; }
+
+    public StoreRecords Records { get; }
+
+    public BackupScheduler? Backups { get; }
+
+    public StoreLeases Leases { get; }
+
+    public ExpiringWrites ExpiringWrites { get; }
+
+    public WatchHub Watches { get; }
+
+    public StoreDiagnostics Diagnostics { get; }
+
+    public ObjectHub Objects { get; }
+
+    public ObjectOperations ObjectOperations { get; }
+
+    public StoreOperations Operations { get; }
+
+    public StoreErasure Erasure { get; }
+
+    public FormerMembers FormerMembers { get; }
+
+    /// <inheritdoc cref="KeyValueStore.Completion"/>
+    public Task Completion { get; }
+
+    /// <summary>Whether closing writes a checkpoint. A simulated member does not, because it is also closed when its process is killed.</summary>
+    public bool CheckpointsOnClose { get; init; }
+
+    /// <summary>The application's clock for leases, which a test may advance; null when leases use the member's clock.</summary>
+    public TimeProvider? CustomLeaseTime { get; }
+
+    /// <summary>
+    /// Lists up to the given number of leases that this process holds for locks and elections. Null until a lock or an election is first used.
+    /// </summary>
+    public Func<int, long[]>? HeldLeases { get; set; }
+
+    /// <inheritdoc cref="KeyValueStore.Status"/>
+    public KeyValueStoreStatus Status
+    {
+        get
+        {
+            RaftNodeStatus status = Node.Status;
+            MvccStore? store = Machine.Store;
+            return new KeyValueStoreStatus
+            {
+                NodeId = status.NodeId,
+                Role = status.Raft.Role,
+                Term = status.Raft.Term,
+                Leader = Node.Leader,
+                Committed = status.Raft.Commit,
+                Applied = status.Applied,
+                Revision = Machine.Signal.Revision,
+                CompactedRevision = store?.CompactedRevision ?? 0,
+                StoreBytes = store?.FileBytes ?? 0,
+                StoreBytesUsed = store?.UsedBytes ?? 0,
+                HistoryWarning = History.Warning,
+                WriteRefusal = _admission.RefusalReason,
+                IsRebuilding = status.IsRebuilding,
+                NotReadyReason = status.NotReadyReason,
+                WritesHaveOneCopy = status.WritesHaveOneCopy,
+                Health = status.Health,
+                Conflict = Node.Member?.Conflict,
+                Fault = status.StopReason,
+                NodeStatus = status,
+            };
+        }
+    }
+
+    /// <inheritdoc cref="KeyValueStore.DropOldValuesAsync"/>
+    public async ValueTask DropOldValuesAsync(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix, CancellationToken cancellationToken)
+    {
+        Rules.CheckKey(keyPrefix);
+        StoreCallDeadline deadline = Node.CallTimeout.Begin();
+        RecordChange declaration = TransientRecords.Add(keyPrefix, valuePrefix);
+        if (await Records.GetAsync(declaration.Name, serializable: false, cancellationToken).InPlace() is null)
+            await deadline.Limit(Records.ChangeAsync([declaration], cancellationToken), WriteOutcome.Unknown).InPlace();
+    }
+
+    /// <inheritdoc cref="ObjectHub.SnapshotBeforeStopAsync"/>
+    public Task SnapshotObjectsAsync() => Objects.SnapshotBeforeStopAsync(_options.StopTimeout / 4);
+
+    /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>
+    public async Task CloseAsync()
+    {
+        Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _options.MemberTime.GetTimestamp()), 0);
+        await Task.WhenAll(SnapshotObjectsAsync(), Leases.SaveTimesAsync(_options.StopTimeout / 4)).InPlace();
+        await (Backups is null ? Node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(Backups)).InPlace();
+    }
+
+    private ApplySettings CreateApplySettings() => new()
+    {
+        IsAbandoned = HasCloseTimedOut,
+        // A response is in memory twice: as pairs, and encoded.
+        ResponseBytesMax = Memory.AnswerBytes / 2,
+        Journal = _options.Backup is null ? null : new TableJournal(BackupState.RecordName),
+    };
+
+    private ObjectHost CreateObjectHost() => new()
+    {
+        Node = Node,
+        Reader = Reader,
+        Proposer = Proposer,
+        Signal = Machine.Signal,
+        WaiterOptions = Machine.WaiterOptions,
+        RequestTimeout = _options.RequestTimeout,
+        Logger = StoreLog.Of(_options),
+        KeepsOldValues = _options.Backup is not null,
+        WaitUntilOpenAsync = Node.OpenOnDemandAsync,
+        StoreBytesUsed = () => Machine.Store.UsedBytes,
+        ErasureRequested = () => Machine.Erasure.PendingRevision,
+        QuotaBytes = StoreSpace.QuotaOf(_options.StoreBytesMax),
+        ReserveBytes = _options.StoreBytesMax - StoreSpace.QuotaOf(_options.StoreBytesMax),
+        LimitHistoryAsync = LimitHistoryOfObjectsAsync,
+    };
+
+    private async Task LimitHistoryOfObjectsAsync(long usedBytes)
+    {
+        await DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.TransientPrefix, CancellationToken.None).InPlace();
+        if (History.Policy.CreateObjectsLimitRecord(usedBytes) is { } limitRecord)
+            await Records.ChangeAsync([limitRecord]).InPlace();
+    }
+
+    // Called once the node is open, because its log does not exist before.
+    private void SubscribeToErasures()
+    {
+        _eraser = new MemberEraser(Node, Machine, Machine.LogEraser, Reader, Proposer, Backups, _options);
+        Machine.ErasureChanged += WakeForErasure;
+        WakeForErasure();
+    }
+
+    private void WakeForErasure()
+    {
+        if (Machine.Erasure.PendingRevision > 0)
+        {
+            Objects.WakeAll();
+            Backups?.RequestRound();
+            _erasureStarter.Wake();
+        }
+        _eraser!.Wake();
+    }
+
+    private void RouteDatagram(NodeId from, ReadOnlyMemory<byte> datagram)
+    {
+        if (FactsMessage.HasMarker(datagram.Span))
+            Diagnostics.Exchange.Receive(from, datagram);
+        else if (MemberProbe.HasMarker(datagram.Span))
+            Objects.Probe.Receive(from, datagram);
+        else
+            Leases.Receive(from, datagram);
+    }
+
+    private void AddFacts(MemberFacts facts)
+    {
+        (facts.Objects, facts.ObjectCount) = ObjectOperations.Describe();
+        facts.Leases = HeldLeases?.Invoke(MemberInspector.ItemsMax) ?? [];
+        if (Node.Member?.GetDiskStatus() is { } disk)
+        {
+            (facts.Flushes, facts.FlushMilliseconds) = (disk.Flushes, disk.MedianFlushTime.TotalMilliseconds);
+            facts.IsShortOfSpace = disk.IsShortOfSpace;
+        }
+    }
+
+    private async Task MonitorNodeAsync()
+    {
+        if (await Node.Stopped.InPlace() is not { } fault)
+            return;
+        Machine.Signal.Close(fault);
+        Leases.Close(fault);
+        throw fault;
+    }
+
+    private async Task SaveAndStopAsync(BackupScheduler backups)
+    {
+        try
+        {
+            await (Node.Member?.WaitUntilMayCloseAsync() ?? Task.CompletedTask).InPlace();
+            await backups.SaveLastAsync(_options.StopTimeout / 2).InPlace();
+        }
+        finally
+        {
+            await Node.StopAsync(CloseMachineAsync).InPlace();
+        }
+        backups.WarnIfUnsaved();
+    }
+
+    // Whether closing has exceeded the stop timeout. Never true before the node has stopped, because a caller may still be waiting for a result.
+    private bool HasCloseTimedOut() => Volatile.Read(ref _closingSince) is not 0 and var since
+        && _options.MemberTime.GetElapsedTime(since) >= _options.StopTimeout && Node.Status.StopReason is not null;
+
+    private async ValueTask CloseMachineAsync()
+    {
+        Machine.Signal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
+        Leases.Dispose();
+        _maintenance.Dispose();
+        _erasureStarter.Stop();
+        _eraser?.Stop();
+        Backups?.Dispose();
+        _metrics?.Dispose();
+        await Machine.Readers.CloseAsync().InPlace();
+        Machine.Close(writesCheckpoint: CheckpointsOnClose && Node.Status.StopReason is not { Error: not RaftKvError.Stopped });
+    }
+}

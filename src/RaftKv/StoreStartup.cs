@@ -1,0 +1,40 @@
+using RaftKv.Backups;
+using RaftKv.Node;
+using RaftKv.Raft;
+
+namespace RaftKv;
+
+/// <summary>Waits until a newly started member has replayed its log, and has completed any restore from a backup.</summary>
+internal static class StoreStartup
+{
+    public static async Task CompleteAsync(
+        RaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
+    {
+        await WaitForReplayAsync(node, options, cancellationToken).InPlace();
+        await new BootstrapRestore(node, machine, options, cancellationToken).CompleteAsync().InPlace();
+    }
+
+    // Waits without a timeout for committed entries to be applied. The exception is a single voter whose disk accepts no writes: it cannot commit the
+    // rest of its log, so it opens with the entries that it has applied.
+    private static async Task WaitForReplayAsync(RaftNode node, KeyValueStoreOptions options, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            LogIndex committed = node.Status.Raft.Commit;
+            try
+            {
+                await node.Recovered.WaitAsync(options.RequestTimeout, options.MemberTime, cancellationToken).InPlace();
+                return;
+            }
+            catch (TimeoutException) when (node.Status.Raft is { Configuration.Voters: [_] } status
+                && status.Commit == committed && status.Commit < status.Last.Index)
+            {
+                return;
+            }
+            catch (TimeoutException)
+            {
+                // Recovery is still in progress. Keep waiting.
+            }
+        }
+    }
+}

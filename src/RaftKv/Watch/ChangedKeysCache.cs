@@ -1,0 +1,46 @@
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Watch;
+
+/// <summary>
+/// A cache of <see cref="ChangedKeysPage"/>s, shared by the watches of one store that are catching up. Each watch then reads only the revisions that
+/// match it. Thread-safe.
+/// </summary>
+/// <param name="bytesMax">The size limit. The least recently used page is evicted first.</param>
+internal sealed class ChangedKeysCache(long bytesMax)
+{
+    private readonly Lock _lock = new();
+
+    // Ordered from least to most recently used. A list suffices, because there are only dozens of pages. They do not overlap.
+    private readonly List<ChangedKeysPage> _pages = [];
+    private long _bytes;
+
+    /// <summary>Gets the page that contains a revision, and reads it if it is not cached. A cached page may extend beyond the view.</summary>
+    /// <returns>Whether the page had to be read.</returns>
+    public bool GetOrRead(MvccReadTransaction view, long revision, out ChangedKeysPage page)
+    {
+        // The lock is held during the read, because a waiting thread most likely needs the same page.
+        lock (_lock)
+        {
+            int index = _pages.FindLastIndex(cached => cached.Start <= revision && revision < cached.End);
+            if (index >= 0)
+            {
+                _pages.Add(page = _pages[index]);
+                _pages.RemoveAt(index);
+                return false;
+            }
+            page = new ChangedKeysPage(
+                view, revision, _pages.Select(cached => cached.Start).Where(start => start > revision).Append(long.MaxValue).Min());
+            if (!page.IsSmall)
+                Add(page);
+            return true;
+        }
+    }
+
+    private void Add(ChangedKeysPage page)
+    {
+        _pages.Add(page);
+        for (_bytes += page.Bytes; _bytes > bytesMax; _pages.RemoveAt(0))
+            _bytes -= _pages[0].Bytes;
+    }
+}

@@ -1,0 +1,58 @@
+using System.Buffers;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Watch;
+
+/// <summary>An immutable index of the keys that a range of revisions changed. It holds no values.</summary>
+internal sealed class ChangedKeysPage
+{
+    /// <summary>A page ends with the revision that reaches this size.</summary>
+    public const int BytesTarget = 256 * 1024;
+
+    // A single revision that exceeds this size is not indexed.
+    private const int BytesMax = 4 * BytesTarget;
+    private const int ChangeBytes = 20;
+
+    private readonly byte[] _keys;
+    private readonly (long Revision, int KeyEnd)[] _changes;
+    private readonly KeyOrderIndex? _byKey;
+
+    /// <summary>Reads the keys of the revisions from <paramref name="start"/>, and stops before <paramref name="endMax"/> at the latest.</summary>
+    public ChangedKeysPage(MvccReadTransaction view, long start, long endMax)
+    {
+        ArrayBufferWriter<byte> keys = new();
+        List<(long Revision, int KeyEnd)> changes = [];
+        long end = Math.Min(endMax, view.Revision + 1);
+        view.VisitChanges(start, (revision, _, key) =>
+        {
+            long bytes = keys.WrittenCount + ((long)changes.Count * ChangeBytes);
+            if (revision >= end || bytes >= BytesMax || (bytes >= BytesTarget && revision != changes[^1].Revision))
+            {
+                end = Math.Min(end, revision);
+                return false;
+            }
+            keys.Write(key);
+            changes.Add((revision, keys.WrittenCount));
+            return true;
+        });
+        _changes = [.. changes.TakeWhile(change => change.Revision < end)];
+        _keys = keys.WrittenSpan[..(_changes.Length == 0 ? 0 : _changes[^1].KeyEnd)].ToArray();
+        _byKey = end > start ? new KeyOrderIndex(_changes.Length, KeyAt) : null;
+        (Start, End) = (start, Math.Max(end, start + 1));
+    }
+
+    public long Start { get; }
+
+    /// <summary>The revision after the last one.</summary>
+    public long End { get; }
+
+    public long Bytes => 256 + _keys.Length + ((long)_changes.Length * ChangeBytes);
+
+    /// <summary>Whether the page is so small that rereading it costs less than caching it.</summary>
+    public bool IsSmall => _byKey is not null && _changes.Length < 256 && Bytes < BytesTarget;
+
+    /// <summary>Returns the revisions that changed keys in a range, ascending. Returns null if there are many, or if the page has no index.</summary>
+    public IEnumerable<long>? RevisionsOf(KeyRange keys) => _byKey?.Find(keys)?.Select(index => _changes[index].Revision).Distinct();
+
+    private ReadOnlyMemory<byte> KeyAt(int index) => _keys.AsMemory((index == 0 ? 0 : _changes[index - 1].KeyEnd).._changes[index].KeyEnd);
+}

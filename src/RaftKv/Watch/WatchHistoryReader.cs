@@ -1,0 +1,68 @@
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Watch;
+
+/// <summary>Reads one batch from the history, for a watch that lags behind the shared <see cref="ChangeWindow"/>.</summary>
+/// <param name="view">A read view of the store.</param>
+/// <param name="watcher">The watch. Its position is not advanced.</param>
+/// <param name="revisionBytesMax">The memory limit for the watch's changes of one revision.</param>
+internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watcher, long revisionBytesMax)
+{
+    private readonly List<WatchEvent> _events = [];
+    private long _bytes;
+
+    /// <summary>The number of history scans. Lookups of a single revision are not counted.</summary>
+    public int ScanCount { get; private set; }
+
+    /// <param name="pages">A shared index of the revisions that match the watch. Null if no other watch would use it.</param>
+    /// <exception cref="CompactedException">The watch's next revision was compacted, or is too large.</exception>
+    public WatchBatch Read(ChangedKeysCache? pages)
+    {
+        if (watcher.NextRevision < view.CompactedRevision)
+            throw new CompactedException(watcher.NextRevision, view.CompactedRevision);
+        long next = pages is not null && watcher.NextRevision <= view.Revision && ReadIndexed(pages) is { } end ? end : Scan();
+        return new WatchBatch { Revision = next - 1, Events = _events };
+    }
+
+    private long Scan()
+    {
+        ScanCount++;
+        return Read(watcher.NextRevision, changesMax: 10_000);
+    }
+
+    // Reads only the revisions that the index lists for the watch, and returns the next revision. Returns null if a scan would be as fast.
+    private long? ReadIndexed(ChangedKeysCache pages)
+    {
+        ScanCount += pages.GetOrRead(view, watcher.NextRevision, out ChangedKeysPage page) ? 1 : 0;
+        if (page.RevisionsOf(watcher.Keys) is not { } revisions)
+            return null;
+        long end = Math.Min(page.End, view.Revision + 1);
+        foreach (long revision in revisions.Where(revision => revision >= watcher.NextRevision && revision < end))
+        {
+            if (_bytes >= watcher.Options.BatchBytesMax || Read(revision, changesMax: 1) == revision)
+                return revision;
+        }
+        return end;
+    }
+
+    // Returns the next revision to read.
+    private long Read(long from, int changesMax)
+    {
+        ChangeBatch batch = view.ReadChanges(new ChangeQuery
+        {
+            FromRevision = from,
+            Key = Queries.Start(watcher.Keys),
+            RangeEnd = Queries.End(watcher.Keys),
+            WithPrevious = watcher.Options.IncludePrevious,
+            BytesMax = watcher.Options.BatchBytesMax,
+            ChangesMax = changesMax,
+            RevisionBytesMax = revisionBytesMax,
+        });
+        if (batch.IsNextTooLarge && batch.NextRevision == watcher.NextRevision)
+            throw CompactedException.TooLarge(watcher.NextRevision, revisionBytesMax);
+        _events.AddRange(batch.Changes.Select(WatchEvent.Of).Where(watcher.Accepts));
+        _bytes += batch.Changes.Sum(change => (long)change.Current.Key.Length + change.Current.Value.Length + (change.Previous?.Value.Length ?? 0));
+        return batch.NextRevision;
+    }
+}

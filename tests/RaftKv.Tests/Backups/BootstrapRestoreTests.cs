@@ -1,0 +1,167 @@
+using System.Diagnostics.Metrics;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Transactions;
+
+namespace RaftKv.Tests.Backups;
+
+/// <summary>The setting that has a new cluster begin with a backup, and no other.</summary>
+public sealed class BootstrapRestoreTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Initial_members_restore_one_state_even_if_each_is_given_a_different_revision(bool byPeers)
+    {
+        await using Site site = new();
+        KeyValueStore old = await FillAsync(site, 3);
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster(byPeers);
+
+        KeyValueStore[] stores = await Task.WhenAll(
+            Enumerable.Range(0, 3).Select(location => site.OpenAsync(options(location, null, site.Newest with { Revision = 2 + location }))));
+
+        Assert.All(stores, store => Assert.Equal(4 + StoreRecovery.RevisionBump, store.Status.Revision));
+        string[] content = await Site.ContentAsync(stores[0]);
+        Assert.Equal(await Site.ContentAsync(old, 1 + (content.Length / 10)), content);
+        Assert.Single(stores.Select(store => store.Hash()).Distinct());
+    }
+
+    [Fact]
+    public async Task The_Restore_setting_is_ignored_on_restart_and_by_a_wiped_member()
+    {
+        await using Site site = new();
+        await FillAsync(site, 1);
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster();
+        KeyValueStore[] stores = await Task.WhenAll(Enumerable.Range(0, 3).Select(location => site.OpenAsync(options(location, null, site.Newest))));
+        long revision = await Site.PutAsync(stores[0], "later");
+        string[] content = await Site.ContentAsync(stores[0]);
+        await Until.True(() => stores.All(store => store.Status.IsReady), "all are on record");
+        await Task.WhenAll(stores.Select(store => store.DisposeAsync().AsTask()));
+        KeyValueStoreOptions[] again = [.. Enumerable.Range(0, 3).Select(location => options(location, null, site.Newest))];
+        Directory.Delete(again[0].DataDirectory!, recursive: true);
+
+        stores = await Task.WhenAll(again.Select(one => site.OpenAsync(one)));
+
+        Assert.Equal(content, await Site.ContentAsync(stores[0]));
+        Assert.Equal(revision, stores[0].Status.Revision);
+    }
+
+    [Fact]
+    public async Task A_store_with_existing_data_warns_that_it_ignores_the_Restore_setting()
+    {
+        await using Site site = new();
+        await FillAsync(site, 1);
+        (string restored, string used) = (site.NewDirectory(), site.NewDirectory());
+        for (int start = 0; start < 2; start++)
+            await (await site.OpenAsync(null, site.Newest, restored)).DisposeAsync();
+        await using (KeyValueStore first = await site.OpenAsync(null, directory: used))
+            await first.PutAsync("written", "before");
+        Assert.DoesNotContain(site.Log.Lines, line => line.Contains("ignores the setting Restore", StringComparison.Ordinal));
+
+        await site.OpenAsync(null, site.Newest, used);
+
+        Assert.Single(site.Log.Lines, line => line.Contains("ignores the setting Restore", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task An_interrupted_restore_serves_nothing_and_resumes_with_the_same_backup()
+    {
+        await using Site site = new();
+        KeyValueStore old = await FillAsync(site, 40);
+        string[] content = await Site.ContentAsync(old);
+        string directory = site.NewDirectory();
+        KeyValueStoreOptions Options(RestoreOptions? restore, int requestBytes) => new()
+        {
+            DataDirectory = directory,
+            ClusterId = "interrupted",
+            Restore = restore,
+            RequestBytesMax = requestBytes,
+            LogSegmentBytes = 1 << 20,
+        };
+        await using (KeyValueStore first = KeyValueStore.Prepare(Options(site.Newest, 1024)))
+        {
+            // Hold the apply thread, so that the restore cannot finish while this test is not scheduled.
+            TaskCompletionSource held = new(), closing = new();
+            using MeterListener batches = AfterEachBatch("interrupted", () =>
+            {
+                if (first.Status.Revision > 2 && held.TrySetResult())
+                    closing.Task.Wait(Until.WaitLimit);
+            });
+            Task opening = first.StartAsync();
+            await Until.True(() => held.Task.IsCompleted, "a part is restored");
+            ValueTask closed = first.DisposeAsync();
+            closing.SetResult();
+            await closed;
+            Assert.Equal(RaftKvError.Stopped, (await Assert.ThrowsAsync<RaftKvException>(() => opening)).Error);
+        }
+        await Site.PutAsync(old, "too late");
+        await Site.SavedAsync(old);
+
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => site.OpenAsync(Options(null, 4096)));
+        KeyValueStore second = await site.OpenAsync(Options(site.Newest, 100_000));
+
+        Assert.Contains("partially restored", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(content, await Site.ContentAsync(second));
+        Assert.Empty(Directory.GetFiles(Path.Combine(directory, "store", "restore")));
+    }
+
+    [Fact]
+    public async Task A_new_leader_resumes_the_restore_of_a_stopped_leader()
+    {
+        await using Site site = new();
+        KeyValueStore old = await FillAsync(site, 8);
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster(requestBytes: 2048);
+        KeyValueStore[] stores = [.. Enumerable.Range(0, 3).Select(location => KeyValueStore.Prepare(options(location, null, site.Newest)))];
+        await using KeyValueStore first = stores[0], second = stores[1], third = stores[2];
+        Task[] openings = [.. stores.Select(store => store.StartAsync())];
+        await Until.True(() => stores.Any(store => store.Status.Revision > 1), "a part is restored");
+        string reported = site.Log.Lines.First(line => line.Contains("restores revision", StringComparison.Ordinal));
+        int leader = reported["Node ".Length] - '1';
+
+        await stores[leader].DisposeAsync();
+
+        await openings[leader].ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        foreach (int other in Enumerable.Range(0, 3).Where(location => location != leader))
+        {
+            await openings[other];
+            Assert.Equal(await Site.ContentAsync(old), await Site.ContentAsync(stores[other]));
+        }
+    }
+
+    [Fact]
+    public async Task A_restore_without_a_backup_fails_instead_of_bootstrapping_an_empty_cluster()
+    {
+        await using Site site = new();
+
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => site.OpenAsync(site.Backup, site.Newest));
+
+        Assert.Contains($"{site.Folder} holds no backup", refusal.Message, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(site.Folder));
+    }
+
+    private static MeterListener AfterEachBatch(string cluster, Action applied)
+    {
+        MeterListener listener = new();
+        listener.InstrumentPublished = (instrument, listening) =>
+        {
+            if (instrument.Name == "raftkv.apply.batch" && instrument.Meter.Tags!.Any(tag => Equals(tag.Value, cluster)))
+                listening.EnableMeasurementEvents(instrument);
+        };
+        listener.SetMeasurementEventCallback<long>((_, _, _, _) => applied());
+        listener.Start();
+        return listener;
+    }
+
+    // Ten keys in each revision.
+    private static async Task<KeyValueStore> FillAsync(Site site, int revisions)
+    {
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        await Site.SavedAsync(store);
+        for (int step = 0; step < revisions; step++)
+        {
+            string value = new((char)('a' + (step % 26)), 5000);
+            await store.TransactAsync(Transaction.Always([.. Enumerable.Range(0, 10).Select(at => Operation.Put($"{9 - at}/{step}", value))]));
+        }
+        await Site.SavedAsync(store);
+        return store;
+    }
+}

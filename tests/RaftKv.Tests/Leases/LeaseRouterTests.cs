@@ -1,0 +1,55 @@
+using RaftKv.Commands;
+using RaftKv.Leases;
+using RaftKv.Testing.World;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Tests.Leases;
+
+/// <summary>Source: <see cref="LeaseRouter"/>.</summary>
+public sealed class LeaseRouterTests
+{
+    private const long Second = 1_000_000;
+
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void A_renewal_succeeds_although_every_response_arrives_after_the_request_was_repeated()
+    {
+        StoreWorld world = new(seed: 1, format: MachineFormat.Newest);
+        KeyValueStore follower = world.Store(world.Cluster.Nodes.First(node => node != world.Cluster.Leader));
+        world.Run(follower.Leases.GrantAsync(TimeSpan.FromMinutes(1), 5, Cancel));
+
+        // A renewal takes two round trips: one to the leader, and one to confirm its leadership.
+        world.Cluster.Network.Faults = new() { DelayMicrosMin = Second / 4, DelayMicrosMax = Second / 4 };
+
+        Assert.Equal(5, world.Run(follower.Leases.KeepAliveAsync(5, Cancel)).Id);
+    }
+
+    [Fact]
+    public void A_response_to_a_members_previous_process_does_not_renew_another_lease()
+    {
+        StoreWorld world = new(seed: 1, format: MachineFormat.Newest);
+        SimulatedCluster cluster = world.Cluster;
+        SimulatedNode leader = cluster.Leader!;
+        SimulatedNode[] followers = [.. cluster.Nodes.Where(node => node != leader)];
+        SimulatedNode restarted = followers[0];
+        world.Run(world.Store(leader).Leases.GrantAsync(TimeSpan.FromSeconds(20), 5, Cancel));
+        // After this long without a renewal, the leader logs the next one before it responds. The hanging disks delay that response.
+        cluster.Run(10 * Second);
+        leader.Conditions.DiskHangs = followers[1].Conditions.DiskHangs = true;
+        _ = world.Store(restarted).Leases.KeepAliveAsync(5, Cancel).AsTask();
+        cluster.Run(Second / 20);
+        restarted.Kill();
+        restarted.Start();
+        cluster.RunUntil(() => restarted.Requests!.Leader == leader.Id);
+
+        cluster.Network.Clog(restarted.Id, leader.Id);
+        ValueTask<LeaseGrant> unknown = world.Store(restarted).Leases.KeepAliveAsync(6, Cancel);
+        leader.EndHang();
+        followers[1].EndHang();
+        cluster.Run(Second / 5);
+        cluster.Network.Heal();
+
+        Assert.Equal(RaftKvError.LeaseNotFound, Assert.Throws<RaftKvException>(() => world.Run(unknown)).Error);
+    }
+}
