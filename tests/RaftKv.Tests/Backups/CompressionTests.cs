@@ -1,5 +1,6 @@
 using System.Text;
 using RaftKv.Backups;
+using RaftKv.Commands;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 
@@ -35,6 +36,8 @@ public sealed class CompressionTests : IAsyncDisposable
     public async Task A_single_file_backup_has_no_compacted_data_and_opens_as_a_store_file()
     {
         KeyValueStore store = await _site.OpenAsync(backup: null);
+        await Node.Tests.Support.Until.True(
+            () => MachineFormat.CompressesCopies(store.Objects.Node.Status.ActiveFormat.Machine), "the format is active");
         await FillAsync(store, "SECRET/");
         await store.DeleteAsync(KeyRange.Prefix("SECRET/"));
         await store.CompactAsync(await Site.PutAsync(store, "kept", "PUBLIC"));
