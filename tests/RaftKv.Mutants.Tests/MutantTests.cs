@@ -67,7 +67,7 @@ public sealed class MutantTests
         (_, string? workload, bool needsLong) = Array.Find(Workloads, one => mutant.Name.StartsWith(one.Prefix, StringComparison.Ordinal));
         if (workload is null)
             return StoreSimulation.DrawKeyValue(seed);
-        return (!needsLong || StoreSimulation.IsLong(seed)) && StoreSimulation.Draw(seed) is var drawn && StoreSimulation.Has(drawn, workload)
+        return (!needsLong || StoreSimulation.IsLong(seed)) && StoreSimulation.Draw(seed) is var drawn && StoreSimulation.HasWorkload(drawn, workload)
             ? drawn
             : null;
     }
