@@ -57,7 +57,7 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets,
     {
         if (!(await GetHiddenKeysAsync(context).ConfigureAwait(false)).IsEmpty
             && await secrets.AreInBackupAsync(context.RequestAborted).ConfigureAwait(false))
-            throw Confidential("A backup would contain confidential keys.");
+            throw Confidential("The backup was refused, because it would contain confidential keys.");
     }
 
     /// <summary>Reads the body of a request.</summary>

@@ -87,7 +87,7 @@ public static class EtcdApiExtensions
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(address);
         if (!services.Any(static service => service.ServiceType == typeof(SharedPortFactory)))
-            throw new InvalidOperationException("AddEtcdServer needs the API's services. Call AddEtcdApi before it.");
+            throw new InvalidOperationException("The etcd API's services are not registered. Call AddEtcdApi before AddEtcdServer.");
         return services.AddSingleton(new ApiAddress(address, tls)).AddHostedService(static provider => new ApiServer(provider, Map));
     }
 

@@ -28,9 +28,9 @@ internal static class WalLocator
             return inner;
         throw new EtcdFileException(
             walDirectory,
-            $"holds an etcd log, but {inner} holds another log that matches the database. If {member} was restored or copied since etcd last "
-                + $"ran, the log in {walDirectory} is outdated: remove the files *.wal in it. "
-                + $"Move {inner} away instead only if etcd has run on this same database with that --wal-dir.");
+            $"holds an etcd log, but {inner} holds another log that matches the database. If {member} was restored or copied since etcd last ran, "
+                + $"the log in {walDirectory} is outdated: remove the files *.wal in it. If etcd has instead run on this database with that "
+                + $"--wal-dir, move {inner} away.");
     }
 
     // Checks that the log in --wal-dir belongs to this restore. A restore writes a snapshot with term 1 at the database's last index, and records it
@@ -42,9 +42,9 @@ internal static class WalLocator
             && !log.Snapshots.Contains((consistentIndex, 1UL)))
         {
             throw new EtcdFileException(
-                walDirectory, $"holds a log that was not written by the restore of {member}; "
-                    + "specify the --wal-dir that the restore used, or remove the files *.wal in this directory and restore again. "
-                    + "Only if etcd has run on this database with this log, start etcd again and stop it gracefully.");
+                walDirectory, $"holds a log that was not written by the restore of {member}; specify the --wal-dir that the restore used, or remove "
+                    + "the files *.wal in this directory and restore again. If etcd has already run on this database with this log, keep the log: "
+                    + "start etcd again and stop it gracefully.");
         }
     }
 

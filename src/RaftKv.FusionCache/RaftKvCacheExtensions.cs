@@ -72,7 +72,8 @@ public static class RaftKvCacheExtensions
         };
         return builder.WithPostSetup((provider, cache) => attach(provider, cache, options!, entries
             ?? throw new InvalidOperationException(
-                $"The cache '{cache.CacheName}' replaces SetupOptionsAction after WithRaftKvBackplane. Call WithRaftKvBackplane last.")));
+                $"The backplane of the cache '{cache.CacheName}' cannot be set up, because SetupOptionsAction was replaced after "
+                + "WithRaftKvBackplane. Call WithRaftKvBackplane last.")));
     }
 
     private static Func<IServiceProvider, IMemoryCache?> ChosenMemoryCache(IFusionCacheBuilder builder)

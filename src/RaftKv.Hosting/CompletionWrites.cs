@@ -14,13 +14,16 @@ internal sealed class CompletionWrites
         if (transaction.Failure.Count > 0)
         {
             throw new ArgumentException(
-                "The transaction must not have an Else branch, because a false condition fails the run. To use one, "
-                + "wrap the transaction in Operation.Nested.", nameof(transaction));
+                "The transaction must not have an Else branch, because a false condition fails the run. If you need an Else branch, wrap the "
+                + "transaction in Operation.Nested.", nameof(transaction));
         }
         lock (_transactions)
         {
             if (_hasEnded)
-                throw new InvalidOperationException("The run has ended, so nothing more can be committed. Call this before your method returns.");
+            {
+                throw new InvalidOperationException(
+                    "The run has ended, so nothing more can be committed. Call CommitOnCompletion before your method returns.");
+            }
             _transactions.Add(transaction);
         }
     }

@@ -83,7 +83,7 @@ public sealed class ClusterMembers
         List().Any(member => member.NodeId == node && member.Kind == MemberKind.Voter)
             ? ChangeAsync(MembershipChange.HandOver(node), cancellationToken)
             : Task.FromException(
-                new RaftKvException($"Member {node} is not a voter that can be the leader.", WriteOutcome.NotApplied)
+                new RaftKvException($"Member {node} cannot become the leader, because it is not a voter that stores data.", WriteOutcome.NotApplied)
                 { Error = RaftKvError.InvalidTarget });
 
     /// <summary>Applies a <see cref="MembershipChange"/>. Completes when the change is committed.</summary>

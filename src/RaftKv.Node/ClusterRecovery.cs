@@ -181,7 +181,7 @@ public static class ClusterRecovery
         {
             string reason = groups.Count == 0 ? "has never run" : groups[0].Obstacle!;
             throw new RaftKvException(
-                $"Member {current.NodeId} in {root.Path} cannot continue alone: it {reason}.", WriteOutcome.NotApplied)
+                $"Member {current.NodeId} in {root.Path} cannot form a new cluster alone: it {reason}.", WriteOutcome.NotApplied)
             { Error = RaftKvError.WrongDirectory };
         }
         NodeIdentity next = current with { ClusterId = newClusterId };

@@ -63,7 +63,7 @@ public interface IRaftNode
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <remarks>No change follows <see cref="LeaderChangeReason.MemberStopped"/>.</remarks>
     Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        Task.FromException<LeaderChange>(new NotSupportedException("This member does not report leader changes."));
+        Task.FromException<LeaderChange>(new NotSupportedException("This IRaftNode implementation does not support WaitForLeaderChangeAsync."));
 
     /// <summary>Waits until the status meets a condition. The condition and the continuation may run on the Raft loop, and must not block.</summary>
     internal async Task WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken)

@@ -93,13 +93,19 @@ internal static class OptionsCheck
         bool hasTransport = options.Listen is not null || options.ListenSocket is not null || options.OpenTransport is not null;
         bool isReachable = hasTransport || options.Connections is not null;
         if (options.Connections is not null && (hasTransport || options.AlternativeAddresses is not null))
-            yield return "Connections replaces TCP: leave Listen, ListenSocket, AlternativeAddresses and OpenTransport out.";
+        {
+            yield return "The option Connections replaces TCP and conflicts with other transport options: leave Listen, ListenSocket, "
+                + "AlternativeAddresses and OpenTransport out.";
+        }
         if (options.Connections is not null && options.JoinThrough is not null && options.Address is null)
-            yield return "A node that joins a cluster over Connections needs Address, so that the members can reach it.";
+            yield return "A node that joins a cluster with the option Connections needs Address, so that the members can reach it.";
         if (options.OpenTransport is not null && (options.Listen is not null || options.ListenSocket is not null))
             yield return "OpenTransport cannot be combined with Listen or ListenSocket, because a custom transport opens its own sockets.";
         if (options.OpenTransport is not null && options.JoinThrough is not null)
-            yield return "JoinThrough needs TCP: with OpenTransport set JoinsExisting, and add the member at the leader.";
+        {
+            yield return "JoinThrough needs TCP, so it cannot be combined with OpenTransport. Set JoinsExisting instead, and add the member at the "
+                + "leader.";
+        }
         if (options.WaitsToJoin && !isReachable && !options.UsesDiscovery)
             yield return "A node that joins a cluster needs Listen or ListenSocket, so that the members can reach it.";
         if (options.JoinThrough is { } through && !MemberEndPoint.IsValid(through))
@@ -166,7 +172,7 @@ internal static class OptionsCheck
             (options.QuiesceTicks != 0, nameof(options.QuiesceTicks)),
         ];
         foreach ((_, string other) in conflicts.Where(static other => other.IsSet))
-            yield return $"{name} finds the members and their IDs automatically, over TCP: leave {other} out.";
+            yield return $"{name} finds the members and their IDs automatically over TCP, so it conflicts with {other}: leave {other} out.";
 
         IPEndPoint? listenAddress = options.Listen ?? SocketEndPoint(options);
         bool isLocal = options.Connections is null && (listenAddress is null || IPAddress.IsLoopback(listenAddress.Address))
@@ -180,8 +186,8 @@ internal static class OptionsCheck
             yield return "PeerSource needs Listen or ListenSocket, so that the other replicas can reach this one.";
         else if (!isLocal && options.SharedSecret is null && options.Certificates is null)
         {
-            yield return $"{name} is not limited to loopback addresses, and any client that joins receives all data: "
-                + "set SharedSecret or certificates.";
+            yield return $"{name} is not limited to loopback addresses, so any client on the network could join and receive all data: set "
+                + "SharedSecret or certificates.";
         }
     }
 

@@ -308,7 +308,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         if (_parts.Host.Disk.IsFull && (Leader is null || Leader == NodeId))
         {
             return ValueTask.FromException<CommandResult>(DiskRefusal(
-                "The disk has no space for the log, and no other member is the leader."));
+                "The disk has no space for the log, and no other member is the leader and can take the write. Free disk space."));
         }
         if (_parts.LacksSpaceFor(payload))
         {

@@ -27,7 +27,8 @@ internal sealed class ProtocolRunner
         }
         catch (InvariantViolationException violation)
         {
-            throw new ArgumentException($"The restored state is inconsistent: {violation.Message}", nameof(restored), violation);
+            throw new ArgumentException(
+                $"The Raft state that was loaded from storage is inconsistent: {violation.Message}", nameof(restored), violation);
         }
         _dispatcher = new MessageDispatcher(_protocol);
     }

@@ -152,7 +152,8 @@ public sealed class MemoryCluster : IAsyncDisposable
 
     private int IndexOf(KeyValueStore member) => Array.IndexOf(_stores, member) is >= 0 and var index
         ? index
-        : throw new ArgumentException("The store is not a current member of this cluster. After a restart, get it from Members.", nameof(member));
+        : throw new ArgumentException(
+            "The store is not a current member of this cluster. After a restart, get the member's new store from Members.", nameof(member));
 
     private async Task<KeyValueStore> OpenAsync(int index, CancellationToken cancellationToken)
     {

@@ -85,7 +85,7 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreSnapshotCop
 
     private Task<string> ServeWorkAsync(OperatorRequest request, CancellationToken stopping) =>
         store.Operations.ServeWork?.Invoke(request, stopping) ?? throw new RaftKvException(
-            $"Member {store.Status.NodeId} was not added with AddRaftKv, which the tool needs for jobs and queues.", WriteOutcome.NotApplied)
+            $"Member {store.Status.NodeId} cannot manage jobs and queues, because its store was not added with AddRaftKv.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.FormatNotSpoken,
         };

@@ -91,7 +91,7 @@ public sealed class BackupEncryptionTests : IDisposable
             new Dictionary<string, string> { [variable] = Key }, hasFile ? $"--config-file={PathOf("etcd.yml")}" : $"--data-dir={PathOf("data")}");
 
         Assert.NotEqual(0, exitCode);
-        Assert.Contains($"{variable} would be ignored, so the server would run without", output, StringComparison.Ordinal);
+        Assert.Contains($"{variable} would be ignored, because the server reads backup", output, StringComparison.Ordinal);
         Assert.DoesNotContain(Key, output, StringComparison.Ordinal);
     }
 

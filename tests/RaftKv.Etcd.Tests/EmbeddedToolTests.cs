@@ -32,7 +32,7 @@ public sealed class EmbeddedToolTests
         }
 
         IPEndPoint fourth = new(IPAddress.Loopback, TestServer.FreePort());
-        await cluster.FailAsync("needs --id", "member", "add", $"{fourth}");
+        await cluster.FailAsync("--id is missing", "member", "add", $"{fourth}");
         await cluster.FailAsync("is not a valid member address", "member", "add", $"http://{fourth}", "--id=4");
         await cluster.SucceedAsync("member", "add", $"{fourth}", "--id=4", "--learner");
         await cluster.FailAsync("is not a voter", "move-leader", "4");

@@ -104,7 +104,7 @@ public sealed class TakeoverRefusalTests
     public async Task The_etcd_files_can_be_discarded_only_after_a_takeover()
     {
         using EtcdSample sample = new(Sample);
-        Assert.Contains("holds the only copy", (await Tool.RunAsync("discard-etcd", $"--data-dir={sample.Root}")).Output, StringComparison.Ordinal);
+        Assert.Contains("are the only copy", (await Tool.RunAsync("discard-etcd", $"--data-dir={sample.Root}")).Output, StringComparison.Ordinal);
         await using (await TestServer.StartAsync($"--data-dir={sample.Root}"))
         {
         }

@@ -83,9 +83,9 @@ internal sealed class ClusterOptions
         };
         if (access is { SharedSecret: null, Certificates: null })
         {
-            throw new IOException("Members require their shared secret or a certificate of their cluster: "
-                + "give RAFTKV_SECRET, --secret-file, or --cert with --key and --cacert. "
-                + "A cluster that has neither cannot be administered remotely.");
+            throw new IOException("No credentials were given. The members require the cluster's shared secret or a certificate: give RAFTKV_SECRET, "
+                + "--secret-file, or --cert with --key and --cacert. A cluster that has neither a secret nor certificates cannot be administered "
+                + "remotely.");
         }
         return addresses.Length > 0 ? new EmbeddedCluster(addresses, access) : throw new IOException("--peers is empty; write host:port.");
     }

@@ -55,7 +55,8 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> seedAddresses, Ope
         if (isNew && order.Member == 0)
         {
             throw new IOException(
-                "A new member of an application needs --id with a NodeId that was never used. With Peers, just start the new replica.");
+                "--id is missing. Give the new member a NodeId that the cluster has never used. If the application uses Peers, skip this command and "
+                + "start the new replica.");
         }
         RemoteMember member = await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false);
         // Send the removal to another member, because the removed one may stop before it responds.
@@ -222,7 +223,8 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> seedAddresses, Ope
 
     private static RaftKvException MemberMissingError(StatusResponse? byAddress) =>
         new(byAddress is null ? "The cluster has no address for this "
-            + "member." : $"Member {byAddress.Status!.Member} responds at this member's address.", WriteOutcome.NotApplied);
+            + "member." : $"Member {byAddress.Status!.Member} responds at this member's address, so the address is probably outdated.",
+                WriteOutcome.NotApplied);
 
     private static string Id(long member) => member.ToString(CultureInfo.InvariantCulture);
 

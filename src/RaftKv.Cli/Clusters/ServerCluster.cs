@@ -181,8 +181,8 @@ internal sealed class ServerCluster(string[] endpoints, EtcdCredentials credenti
                     url, $"Member {view.Id} responds at the URL that this member advertises; add this member's own URL to --endpoints.");
             }
         }
-        view ??= Unreachable("", member.ClientUrls.Count == 0 ? "It has not started." : "It advertises no URL with the scheme of --endpoints; "
-            + "add its URL to --endpoints.");
+        view ??= Unreachable("", member.ClientUrls.Count == 0 ? "It has not started." : "The member advertises no URL with the scheme of "
+            + "--endpoints; add its URL to --endpoints.");
         return view with { Info = info };
     }
 

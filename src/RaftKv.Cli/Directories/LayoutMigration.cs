@@ -16,8 +16,8 @@ internal static class LayoutMigration
         if (DataLayout.OuterStore(dataDirectory) is not null && Directory.Exists(inner))
         {
             throw new IOException(
-                $"{outer} and {inner} both hold a member's data, probably after a copy that followed links. "
-                + $"Move the unwanted one out of {dataDirectory}. If you move {outer}, move {DataLayout.IdentityName} with it.");
+                $"{outer} and {inner} both hold a member's data, probably because a copy turned a symbolic link into a folder. Move the unwanted one "
+                + $"out of {dataDirectory}. If you move {outer}, move {DataLayout.IdentityName} with it.");
         }
         if (!Directory.Exists(outer + ".new"))
             return;

@@ -39,8 +39,8 @@ internal sealed class UnwrappedFile : IDisposable
         BackupName? name = BackupName.Parse(System.IO.Path.GetFileName(path));
         if (name is { IsFull: false })
         {
-            throw new IOException($"{subject} holds only changes. Specify a .full file, or verify the whole backup chain with "
-                + $"raftkv snapshot status {System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(path))}");
+            throw new IOException($"{subject} holds only changes, and is not a full backup. Specify a .full file, or verify the whole backup chain "
+                + $"with raftkv snapshot status {System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(path))}");
         }
         using FileStream file = File.OpenRead(path);
         try

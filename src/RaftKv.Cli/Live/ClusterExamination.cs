@@ -74,7 +74,8 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
         }
         catch (JsonException e)
         {
-            throw new IOException($"The diagnostic data of {member.Address} cannot be read; use the raftkv of the same release. {e.Message}", e);
+            throw new IOException(
+                $"The diagnostic data of {member.Address} cannot be read; use the raftkv tool of the same release as that member. {e.Message}", e);
         }
     }
 }

@@ -107,7 +107,7 @@ internal static class KeyCommands
             byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
             // An unset variable in a script must not delete all keys.
             if (name.Length == 0)
-                throw new IOException("The key is empty. To delete all keys, delete each of their prefixes.");
+                throw new IOException("The key is empty. To delete all keys, run the command once for each key prefix.");
             KeyRange range = parsed.GetValue(isPrefix) ? KeyRange.Prefix(name) : KeyRange.Single(name);
             if (!parsed.GetValue(confirmed))
             {

@@ -59,7 +59,10 @@ internal static class ForceNewClusterCommand
         if (server is not null && cluster is not null)
             throw new SettingsException("A server generates its new cluster ID; remove --cluster-id.");
         if (server is not null && EtcdFilesCheck.MayBeNewer(data, null))
-            throw new IOException($"The files of etcd in {data} are newer than its store; start raftkv serve --force-new-cluster on it.");
+        {
+            throw new IOException($"The etcd files in {data} are newer than the RaftKv store there. To import them and force a new cluster, start "
+                + "raftkv serve --force-new-cluster on that directory.");
+        }
     }
 
     private static JsonObject Describe(ForcedCluster forced) => new()

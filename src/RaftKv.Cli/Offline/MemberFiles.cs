@@ -48,7 +48,7 @@ internal sealed class MemberFiles : IDisposable
         if (File.Exists(dataDirectory))
             throw new IOException($"{dataDirectory} is a file. If it is a snapshot, use raftkv snapshot status or raftkv snapshot restore.");
         if (EtcdDirectory.Exists(dataDirectory))
-            throw new IOException($"{dataDirectory} holds files of etcd that were not taken over yet; use raftkv check-etcd for those.");
+            throw new IOException($"{dataDirectory} holds etcd data that RaftKv has not imported yet; use raftkv check-etcd to check that data.");
         string[] subdirectories = Directory.Exists(dataDirectory) ? Directory.GetDirectories(dataDirectory) : [];
         string? suggestion = subdirectories.Order(StringComparer.Ordinal).FirstOrDefault(
             child => DataLayout.IsStore(child) || DataLayout.ContainsMember(child));

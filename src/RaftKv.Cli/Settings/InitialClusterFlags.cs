@@ -75,7 +75,8 @@ internal sealed class InitialClusterFlags
                 Letters(other.Name) == Letters(intended) || other.Name == Flag.Variable(intended)) is ({ } name, var reason))
             {
                 throw new SettingsException(
-                    $"{name} would be ignored ({reason}), but it determines the cluster's members; set initial-cluster in {values.File}");
+                    $"{name} would be ignored ({reason}), so the server could bootstrap a cluster with the wrong members; set initial-cluster in "
+                    + $"{values.File}");
             }
         }
     }

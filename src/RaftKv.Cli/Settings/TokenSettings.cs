@@ -15,7 +15,7 @@ internal static class TokenSettings
         if (parts is ["simple" or ""])
             return null;
         if (parts[0] != "jwt")
-            throw new SettingsException("unknown token provider: --auth-token is simple or jwt");
+            throw new SettingsException("unknown token provider: --auth-token must be simple or jwt");
         Dictionary<string, string> options = [];
         foreach (string[] option in parts.Skip(1).Select(part => part.Split('=', 2)))
         {

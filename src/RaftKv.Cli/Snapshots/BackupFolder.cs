@@ -54,7 +54,8 @@ internal sealed class BackupFolder
         if (report.Defects.Count > 0)
         {
             throw new IOException(
-                $"{UrlText.Redact(folder)} has files that are damaged or missing, or need another key. The listed revisions do not need them.");
+                $"{UrlText.Redact(folder)} has files that are damaged or missing, or need another encryption key. The listed revisions can be "
+                + "restored without those files.");
         }
     }
 
@@ -68,9 +69,8 @@ internal sealed class BackupFolder
     {
         if (isOneOfSeveral)
         {
-            throw new SettingsException("a backup folder is restored for all members at once, so that they are identical; "
-                + $"remove {memberOption.Name} and copy each directory to its machine, "
-                + "or start the members with empty directories and the restore setting");
+            throw new SettingsException("a backup folder must be restored for all members at once, or their data could differ; remove "
+                + $"{memberOption.Name} and copy each directory to its machine, or start the members with empty directories and the restore setting");
         }
     }
 

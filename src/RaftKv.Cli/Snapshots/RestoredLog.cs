@@ -14,7 +14,7 @@ internal sealed class RestoredLog
     public static RestoredLog Plan(string walDirectory, int members)
     {
         if (members > 1)
-            throw new SettingsException("--wal-dir is for one member; select the member with --name");
+            throw new SettingsException("--wal-dir is for one member, but several members would be restored; select the member with --name");
         if (Directory.Exists(walDirectory)
             && Directory.EnumerateFileSystemEntries(walDirectory).Any(entry => Path.GetFileName(entry) != "lost+found"))
             throw new IOException($"{walDirectory} is not empty; empty it, or specify another --wal-dir.");

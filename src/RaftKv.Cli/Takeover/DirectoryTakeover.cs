@@ -66,8 +66,8 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         if (MemberIdentityFile.Read(_data) is null)
         {
             throw new IOException(
-                $"{Store} holds a member's data, but {MemberIdentityFile.Name} is missing; "
-                + $"restore that file, or remove the folder to take over etcd's data in {_etcd} again.");
+                $"{Store} holds a member's data, but {MemberIdentityFile.Name} is missing; restore that file, or remove that store folder to import "
+                + $"etcd's data in {_etcd} again.");
         }
         if (EtcdFilesCheck.MatchOrigin(_data, settings.LogDirectory) is not { } origin)
             return false;
@@ -147,8 +147,8 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         string flag = settings.LogDirectory is null ? "" : $" --wal-dir={settings.LogDirectory}";
         return await storeCopy.IsContinuationOfAsync(etcdCopy).ConfigureAwait(false) ? false : throw new IOException(
             $"both etcd and raftkv have written in {_data}, and their changes cannot be merged: etcd is at revision {etcdCopy.State.Revision}, "
-                + $"raftkv at {storeCopy.State.Revision}. Choose one for all members. For etcd's data, move {Store} out of {_data}{logHint}; for "
-                + $"raftkv's, run raftkv discard-etcd --force --data-dir={_data}{flag}. Nothing was changed.");
+                + $"raftkv at {storeCopy.State.Revision}. Make the same choice on all members. To keep etcd's data, move {Store} out of "
+                + $"{_data}{logHint}; to keep raftkv's data, run raftkv discard-etcd --force --data-dir={_data}{flag}. Nothing was changed.");
     }
 
     // The old store becomes a data directory of its own, so that a server can still be started on it.
@@ -197,7 +197,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            log.Warn("cannot remove the files of an interrupted takeover", ("folder", _staged), ("error", e.Message));
+            log.Warn("cannot remove the files of an interrupted import of etcd's data", ("folder", _staged), ("error", e.Message));
         }
     }
 

@@ -36,11 +36,15 @@ internal static class DiscardCommand
             if (!EtcdDirectory.Exists(directory))
                 throw new IOException($"{etcd} holds no files of etcd; there is nothing to remove.");
             if (MemberIdentityFile.Read(directory) is not { } identity || !DataLayout.IsStore(DataLayout.Store(directory)))
-                throw new IOException($"{etcd} was not taken over yet, so it holds the only copy; start raftkv serve on {directory} first.");
+            {
+                throw new IOException($"The etcd files in {etcd} were not removed, because they are the only copy of the data. To import the data "
+                    + $"into RaftKv, start raftkv serve on {directory} first.");
+            }
             if (!parsed.GetValue(force) && EtcdFilesCheck.MayBeNewer(directory, log))
             {
                 throw new IOException(
-                    $"The files of etcd in {etcd} have changed since they were taken over; start raftkv serve on {directory} first, or add --force.");
+                    $"The etcd files in {etcd} were not removed, because they have changed since RaftKv imported them. To import the changes, start "
+                    + $"raftkv serve on {directory} first. To discard the changes, add --force.");
             }
             bool isLogInside = ContainsLog(Path.Combine(etcd, "wal"));
             string? separateLog = ContainsLog(log) ? log : null;
@@ -48,7 +52,8 @@ internal static class DiscardCommand
                 && EtcdIds.Node(EtcdLog.Read(separateLog, static _ => false).NodeId).Value != identity.NodeId)
             {
                 throw new IOException(
-                    $"{separateLog} holds the log of a different member than {directory}; specify this member's --wal-dir, or add --force.");
+                    $"{separateLog} holds the log of a different member than {directory}; specify this member's --wal-dir, or add --force to delete "
+                    + "that log anyway.");
             }
             Remove(directory);
             if (ContainsLog(separateLog))

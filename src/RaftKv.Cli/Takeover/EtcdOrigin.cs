@@ -34,7 +34,8 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         }
         catch (JsonException e)
         {
-            throw new IOException($"{path} is damaged ({e.Message}); to continue with the store, run raftkv discard-etcd --force.", e);
+            throw new IOException(
+                $"{path} is damaged ({e.Message}); to keep the RaftKv store and delete the old etcd files, run raftkv discard-etcd --force.", e);
         }
     }
 

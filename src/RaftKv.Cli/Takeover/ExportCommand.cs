@@ -56,7 +56,10 @@ internal static class ExportCommand
         MemberIdentity identity = MemberIdentityFile.Read(directory)
             ?? throw new IOException($"{directory} holds no member: there is no {MemberIdentityFile.Name} in it.");
         if (EtcdFilesCheck.MayBeNewer(directory, null))
-            throw new IOException($"The files of etcd in {directory} have changed since they were taken over; start raftkv serve on it first.");
+        {
+            throw new IOException($"The etcd files in {directory} have changed since RaftKv imported them, and an export would lose the changes. To "
+                + "import the changes, start raftkv serve on that directory first.");
+        }
         await using KeyValueStore store = await StoppedMember.OpenAsync(directory, log, identity, cancellationToken).ConfigureAwait(false);
         return await EtcdExport.WriteAsync(store, folder, progress, cancellationToken).ConfigureAwait(false);
     }

@@ -49,7 +49,7 @@ internal static class TakeoverStoreBuilder
         if (quotaBytes < 0 || summary.StoreBytesUsed < quotaBytes)
             return;
         throw new IOException(
-            $"etcd's data takes {summary.StoreBytesUsed} bytes after the takeover, but the quota is {quotaBytes} bytes, so all puts would fail; "
+            $"etcd's data takes {summary.StoreBytesUsed} bytes once it is imported, but the quota is {quotaBytes} bytes, so all puts would fail; "
             + "raise --quota-backend-bytes on all members, or delete keys and compact in etcd first. "
             + (activatesFormats ? "" : "Without --activate-formats=false, the data may take less space. ") + "Nothing was changed.");
     }

@@ -83,7 +83,8 @@ public sealed class ClusterAdministration
         string? leader = all.FirstOrDefault(status => status.Failure is null && status.MemberId == status.LeaderId)?.EndPoint;
         EndpointConnection endpoint = _connections.All.FirstOrDefault(connection => connection.Address == leader)
             ?? throw all.FirstOrDefault(status => status.Failure?.Error == RaftKvError.AccessDenied)?.Failure
-                ?? new RaftKvException("None of the endpoints is the leader.", WriteOutcome.NotApplied) { Error = RaftKvError.NotLeader };
+                ?? new RaftKvException("None of the endpoints is the leader. Add the leader's address to the endpoints, or wait until a leader is "
+                    + "elected.", WriteOutcome.NotApplied) { Error = RaftKvError.NotLeader };
         MoveLeaderRequest request = new() { TargetID = id };
         await _calls.RunAsync(
             CallKind.Write, attempt => attempt.Endpoint.Maintenance.MoveLeaderAsync(request, attempt.Options).ResponseAsync, endpoint,

@@ -19,7 +19,10 @@ internal sealed class FolderReader(KeyValueStore store, ConfidentialKeys hidden,
     public async Task<KeyPageResponse> ReadAsync(byte[] prefix, byte[] after, int entriesMax, int previewBytes)
     {
         if (after.Length > 0 && !after.AsSpan().StartsWith(prefix))
-            throw new BadHttpRequestException("The continuation key does not begin with the prefix.");
+        {
+            throw new BadHttpRequestException(
+                "The key at which the next page should start does not begin with the requested prefix. Reload the list.");
+        }
         List<KeyResponse> keys = [];
         List<FolderDto> folders = [];
         int searched = 0;

@@ -36,5 +36,6 @@ internal sealed class DirectContext(HttpContext http, string method, DateTime de
 
     protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) => throw Unsupported();
 
-    private static NotSupportedException Unsupported() => new("A direct call supports only access to its HTTP request and response.");
+    private static NotSupportedException Unsupported() => new(
+        "This ServerCallContext member is not supported, because the call bypasses the gRPC pipeline. Use the HTTP request and response.");
 }

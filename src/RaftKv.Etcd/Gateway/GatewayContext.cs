@@ -60,7 +60,7 @@ internal sealed class GatewayContext(HttpContext http, string method, DateTime d
     protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;
 
     protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
-        throw new NotSupportedException("A call from the JSON gateway cannot be propagated.");
+        throw new NotSupportedException("The gRPC call context cannot be propagated, because the call came through the JSON gateway.");
 
     private static Metadata Read(IHeaderDictionary headers)
     {

@@ -32,8 +32,8 @@ internal sealed class EtcdLogReplay(EtcdDirectory source, StoreLoad load, TimeSp
         if (kind == EtcdRequestKind.OldStore && entry.Index > source.Known)
         {
             throw new EtcdFileException(
-                source.Database.Path, $"lacks the changes of log entry {entry.Index} to etcd's old v2 store, and it is unknown whether that entry is "
-                    + "committed; start etcd again, wait until it has applied the entry, and stop it.");
+                source.Database.Path, $"lacks log entry {entry.Index}, which changes etcd's old v2 store and might not be committed; start etcd "
+                    + "again, wait until it has applied the entry, and stop it.");
         }
         if (kind == EtcdRequestKind.Membership && entry.Index > source.Known && source.Members.Apply(entry))
             load.SetRecord(position, MemberRegistry.RecordName, EtcdTakeover.Describe(source).ToByteArray());

@@ -58,7 +58,10 @@ internal sealed record JobState
         try
         {
             if (JsonSerializer.Deserialize(stored.Value.Span, JobJson.Default.Header) is { Version: > CurrentVersion and var version })
-                throw new InvalidDataException($"The key '{stored.KeyText}' has format version {version}. Upgrade RaftKv on this replica.");
+            {
+                throw new InvalidDataException(
+                    $"The key '{stored.KeyText}' has format version {version}, which this release cannot read. Upgrade RaftKv on this replica.");
+            }
             JobState? state = JsonSerializer.Deserialize(stored.Value.Span, JobJson.Default.JobState);
             return state is null || state.Completed.Any(static range => range is null)
                 ? throw new JsonException("The job state or one of its completed ranges is null.")

@@ -30,5 +30,6 @@ internal sealed class KeyRingPreload : IKeyRingProvider
     }
 
     /// <summary>Always throws. The preloading service tolerates any failure.</summary>
-    public IKeyRing GetCurrentKeyRing() => throw new InvalidOperationException("The keys are loaded when they are first needed.");
+    public IKeyRing GetCurrentKeyRing() => throw new InvalidOperationException("The Data Protection keys cannot be preloaded at startup, because the "
+        + "RaftKv store may not be available yet. No action is needed: they are loaded on first use.");
 }

@@ -20,8 +20,8 @@ internal static class StopReasons
     /// that lacks that index proves the loss. A wiped disk would have a new incarnation instead.
     /// </summary>
     public static RaftKvException OlderCopy(NodeId node) => new(
-        $"The disk of member {node} holds less data than the member acknowledged: it was replaced by an older copy, "
-        + "or it lost writes that it had flushed. Restart the member. It then does not vote until the group readmits it, as after a lost disk.",
+        $"The disk of member {node} holds less data than the member acknowledged: it was replaced by an older copy, or it lost writes that it had "
+        + "flushed. Restart the member. It will not vote until the group readmits it.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     /// <summary>This build can neither read nor write the group's log format.</summary>
@@ -29,8 +29,8 @@ internal static class StopReasons
     {
         string remedy = format.IsAtLeast(supported.Min)
             ? $"Install a build that supports {format} and restart the member"
-            : $"First install an earlier build that supports {format} and a newer format on all members. "
-                + "Install this build once the newer format is active";
+            : $"On all members, first install an earlier build that supports both {format} and a newer format. Install this build once the newer "
+                + "format is active";
         return new RaftKvException(
             $"The group writes log format {format}, but this build of member {node} supports {supported}. {remedy}. The data directory needs "
             + "no change.",
@@ -60,15 +60,15 @@ internal static class StopReasons
     /// <param name="isUnreadable">Whether the state could not be read.</param>
     /// <param name="rebuilds">The number of rebuilds so far.</param>
     public static RaftKvException DivergesAgain(NodeId node, LogPosition position, string slice, bool isUnreadable, int rebuilds) => new(
-        $"The state of member {node} differs from that of the majority as of entry {position}, in the slice that begins {slice}, and was rebuilt "
-        + $"{rebuilds} times since it was last verified completely. Either the state machine is not deterministic, or the "
-        + "CPU, memory or disk of this member is faulty. Check the state machine and the hardware, and restart the member. It is then "
-        + "rebuilt once more.",
+        $"The state of member {node} differs from that of the majority as of entry {position}, in the slice that begins {slice}. The state was "
+        + $"rebuilt {rebuilds} times since it was last verified completely. Either the state machine is not deterministic, or the CPU, "
+        + "memory or disk of this member is faulty. Check the state machine and the hardware, and restart the member. The restart rebuilds the state "
+        + "again.",
         WriteOutcome.NotApplied) { Error = isUnreadable ? RaftKvError.Storage : RaftKvError.Faulted };
 
     public static RaftKvException DamagedAgain(NodeId node, StorageCorruptException damage, int rebuilds) => new(
         $"The state of member {node} is damaged ({damage.Message}), and was rebuilt {rebuilds} times since it was last verified completely. Check "
-        + "the disk and the memory, and restart the member. It is then rebuilt once more.",
+        + "the disk and the memory, and restart the member. The restart rebuilds the state again.",
         WriteOutcome.NotApplied, null, damage) { Error = RaftKvError.Storage };
 
     /// <summary>A state machine without snapshots cannot be rebuilt.</summary>
@@ -78,8 +78,8 @@ internal static class StopReasons
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     public static RaftKvException NoRebuildSource(NodeId node) => new(
-        $"The state of member {node} was found to differ from that of the majority, and no other member that stores state is left to rebuild it "
-        + "from. Start such a member, or restore the cluster from a backup.",
+        $"The state of member {node} was found to differ from that of the majority, and no other member has a copy to rebuild it from. Start a "
+        + "member that stores data, or restore the cluster from a backup.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     /// <summary>Wraps a worker's exception. A storage failure keeps its own message, which includes the file.</summary>

@@ -83,11 +83,14 @@ public sealed class EntryStore
             log.Release(number, start.Index.Value);
         LogIndex last = LogIndex.Max(start.Index, new LogIndex(log.LastIndex(number)));
         if (machineApplied.Index > last)
-            throw RaftGroupLog.Damaged($"The state machine has applied entry {machineApplied}, but the log ends at {last}.");
+            throw RaftGroupLog.Damaged($"Log entries are missing. The state machine has applied entry {machineApplied}, but the log ends at {last}.");
         // A witness has no state, so it needs no entries.
         bool isWitness = _group.State.Configuration.IsWitness(self);
         if (machineApplied.Index < start.Index && !isWitness)
-            throw RaftGroupLog.Damaged($"The state machine needs the entries after {machineApplied}, but the log begins after {start}.");
+        {
+            throw RaftGroupLog.Damaged(
+                $"Log entries are missing. The state machine needs the entries after {machineApplied}, but the log begins after {start}.");
+        }
         if (last > start.Index && log.FirstIndex(number) > start.Index.Next.Value)
             throw RaftGroupLog.Damaged($"The log should begin after {start}, but its first entry is {log.FirstIndex(number)}.");
         IReadOnlyList<ConfigurationEntry> configurations = _group.ReadConfigurations(last);

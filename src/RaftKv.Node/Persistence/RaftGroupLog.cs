@@ -172,7 +172,7 @@ internal sealed class RaftGroupLog
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     private static NodeState Decode(ReadOnlyMemory<byte> stored) => NodeState.Decode(stored.Span)
-        ?? throw Damaged("The state in the log was written by an unsupported version.");
+        ?? throw Damaged("The Raft state in the log was written by an unsupported version of RaftKv.");
 
     // Follows a redirect to the group's new number. If the redirect may have lost data (IsDoubtful), the group is marked the same way.
     private void FollowRedirect(long number)

@@ -99,7 +99,7 @@ internal sealed class CustomLog : IDisposable
     {
         try
         {
-            return open(folder) ?? throw new InvalidOperationException("The delegate returned null.");
+            return open(folder) ?? throw new InvalidOperationException("The OpenLog delegate returned null.");
         }
         catch (Exception e)
         {
@@ -114,7 +114,8 @@ internal sealed class CustomLog : IDisposable
 
     private WriteAheadLog Reopen() =>
         WriteAheadLog.OpenExisting(_store!, _root)
-        ?? throw new StorageFailedException($"The log store {Name} does not return what it has just flushed.");
+        ?? throw new StorageFailedException(
+            $"The log store {Name} does not return what it has just flushed: the log was empty when it was read back.");
 
     private void Check(NodeIdentity? identity)
     {
@@ -149,8 +150,8 @@ internal sealed class CustomLog : IDisposable
         if (inner.Recovery.DoubtfulGroups.Count > 0 || inner.Recovery.MayLackGroups)
         {
             throw new StorageIoException(
-                $"The log in {_root.Path} is damaged, so it is not moved. "
-                + "Run the member without OpenLog until log compaction has removed the damaged part.");
+                $"The log in {_root.Path} is damaged, so it is not moved to the custom log store. Run the member without OpenLog until log "
+                + "compaction has removed the damaged part.");
         }
         inner.CopyTo(_store!);
         return true;

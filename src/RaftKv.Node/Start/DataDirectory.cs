@@ -167,7 +167,7 @@ internal sealed class DataDirectory : IDisposable
         if (found.NodeId != options.NodeId && !options.UsesDiscovery)
         {
             // Such a large ID was generated, not configured.
-            string advice = found.NodeId.Value > int.MaxValue ? " If it was used with Peers, set that again." : "";
+            string advice = found.NodeId.Value > int.MaxValue ? " If the directory was used with Peers, set Peers again." : "";
             throw WrongDirectory($"The directory {_root.Path} belongs to node {found.NodeId}, not to node {options.NodeId}.{advice}");
         }
     }

@@ -7,9 +7,9 @@ namespace RaftKv.Node.Start;
 internal static class DirectoryErrors
 {
     public static RaftKvException LogMissing(IStorageDirectory root, LogLocation location, string finding) => WrongDirectory(
-        $"The log of the member in {root.Path} is missing: {finding}. It was last in {location.Path}. "
-        + "Mount that disk, or specify the log's new path. "
-        + "If the log is lost permanently, empty the data directory too, and the other members will resend the data. A sole member needs a backup.");
+        $"The log of the member in {root.Path} is missing: {finding}. It was last in {location.Path}. Mount that disk, or specify the log's new "
+        + "path. If the log is lost permanently, empty the data directory too, and the other members will resend the data. If there are no other "
+        + "members, restore a backup.");
 
     public static RaftKvException WrongDirectory(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 

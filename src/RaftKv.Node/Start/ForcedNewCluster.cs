@@ -56,7 +56,8 @@ internal static class ForcedNewCluster
             if (isInstalling && machineApplied is null)
             {
                 throw new RaftKvException(
-                    $"Group {group} was installing a snapshot when it stopped. Pass machineApplied, which reports the last applied entry.",
+                    $"Group {group} was installing a snapshot when it stopped, so its last applied entry is unknown. Pass machineApplied to report "
+                    + "that entry.",
                     WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
             }
             RaftRestore restored = store.Restore(self, machineApplied?.Invoke(group) ?? store.Base);

@@ -47,9 +47,9 @@ internal static class InitialMembersCheck
         bool hasAddress = record.Current.AddressOf(members[0]) is not null;
         string addressFirst = hasAddress ? "" : $"give member {members[0]} its address with ClusterMembers.MoveAsync, ";
         throw WrongDirectory(
-            $"The directory {directory} holds a cluster bootstrapped with {Describe(members)}, but Members also lists {Describe(unknown)}, "
-            + $"which would bootstrap a second one. To keep the data, leave only {Describe(members)} in Members, {addressFirst}and add the others "
-            + "with ClusterMembers.AddAsync or JoinThrough. Otherwise, start with empty directories on all members.");
+            $"The directory {directory} holds a cluster bootstrapped with {Describe(members)}, but Members also lists {Describe(unknown)}, which "
+            + $"would bootstrap a second cluster. To keep the data, leave only {Describe(members)} in Members, {addressFirst}and add the others with "
+            + "ClusterMembers.AddAsync or JoinThrough. Otherwise, start with empty directories on all members.");
     }
 
     private static string Describe(NodeId[] members) => MemberListText.Of(members);

@@ -35,7 +35,8 @@ internal sealed record LogOwner(ulong Incarnation, string DataDirectory, bool Is
         if (bytes.Length < FixedBytes + sizeof(uint) || !bytes.AsSpan().StartsWith(Magic)
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(^sizeof(uint))) != Crc32C.Compute(bytes.AsSpan(..^sizeof(uint))))
         {
-            throw new StorageCorruptException(Path.Combine(directory.Path, name), 0, "the file that names the owner of the log is damaged");
+            throw new StorageCorruptException(Path.Combine(directory.Path, name), 0,
+                "the file that records which data directory owns the log is damaged");
         }
         string path = Encoding.UTF8.GetString(bytes.AsSpan(FixedBytes..^sizeof(uint)));
         return new LogOwner(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(Magic.Length)), path, name == Name);

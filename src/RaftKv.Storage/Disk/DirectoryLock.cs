@@ -67,8 +67,8 @@ internal sealed class DirectoryLock : IDisposable
     internal static StorageException CreateLockError(string directory, int error) => LibC.IsWouldBlock(error)
         ? new StorageLockedException($"{directory} is locked by another live process.")
         : new StorageIoException(
-            $"{directory} cannot be locked: {LibC.Describe(error)}. Two processes could write to it at once and destroy it, so it is not opened; "
-            + "put it on a file system that can lock files.");
+            $"{directory} cannot be locked: {LibC.Describe(error)}. The directory was not opened, because without a lock two processes could corrupt "
+            + "it; put it on a file system that can lock files.");
 
     private static SafeFileHandle OpenLocked(string directory, string path)
     {

@@ -139,7 +139,7 @@ internal sealed class BackupRun
     public void Verify()
     {
         if (!_workload.HasEverDiverged && Site.Ledger.ErasedUnsaved is { } revision)
-            throw new SimulationException($"Restore: an erasure has compacted revision {revision} before it was saved.");
+            throw new SimulationException($"Restore: an erasure compacted revision {revision} before it was backed up.");
         new RestoreCheck(Site, _random).CheckAll(samples: 4);
         using DisasterRecoveryScenario scenario = new(Site, _random, _areObjectsIntact);
         scenario.Run();

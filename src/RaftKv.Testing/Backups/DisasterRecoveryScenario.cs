@@ -57,7 +57,10 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
         Check.CheckAll(samples: 2);
         Check.CheckWindow(fraction: 0.5);
         if (!Live.HasGeneratedId && Live.Store.History.Policy.ReadLimit() == 0)
-            throw new SimulationException("Restore: the restored cluster has lost the history bound that Peers gives it.");
+        {
+            throw new SimulationException(
+                "Restore: the restored cluster has no history size limit, although a cluster that uses Peers must have one.");
+        }
     }
 
     public void Dispose() => _live?.Dispose();
@@ -97,7 +100,7 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
         if (found != point.File)
         {
             throw new SimulationException(
-                $"Restore: {found} was chosen instead of {point.File}, although it belongs to an incomplete backup history.");
+                $"Restore: backup file {found} was chosen, although its backup history is incomplete. The correct file is {point.File}.");
         }
     }
 
@@ -111,7 +114,10 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
         for (int saves = 0; Live.Store.BackupStatus!.PruningFailure is null || others.Any(lostSite.Target.Files.ContainsValue); saves++)
         {
             if (saves == PruningSavesMax)
-                throw new SimulationException($"Restore: the failure to delete {newest} is not reported, or keeps other files from being deleted.");
+            {
+                throw new SimulationException($"Restore: backup file {newest} cannot be deleted, and pruning either did not report that failure or "
+                    + "did not delete the other outdated files.");
+            }
             Put();
             Live.WaitForBackup();
         }
@@ -189,7 +195,7 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
         long revision = Put();
         Live.Await(Live.Store.Backups!.SaveLastAsync(TimeSpan.FromSeconds(5)));
         if (Check.Find(Check.OwnHistoryOptions!).Revision < revision)
-            throw new SimulationException($"Restore: revision {revision} was not saved by a clean stop.");
+            throw new SimulationException($"Restore: a graceful shutdown did not back up the last revision, {revision}.");
         Live.Restart();
     }
 
@@ -213,7 +219,7 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
             if (target.Written.Skip(written).Any(static file => file.Name is { IsFull: true }))
                 return;
             if (round == RepairSavesMax)
-                throw new SimulationException($"Restore: the damage to {name} was not detected.");
+                throw new SimulationException($"Restore: the damage injected into backup file {name} was not detected.");
             Put();
             Live.WaitForBackup();
         }

@@ -30,7 +30,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         if (Target.HasCorruptState || OwnHistoryOptions is not { } ownOptions)
             return;
         SimulatedBackupFile? garbled = Target.Written.Find(file => file.IsGarbled && IsRecorded(file));
-        Require(garbled is null, $"{garbled?.Name} was reported as saved, but the target has corrupted it.");
+        Require(garbled is null, $"{garbled?.Name} was reported as saved, although the backup target stored a corrupt copy.");
         CheckNewest(mayBeAmbiguous: true);
         BackupRange[] ranges = [.. Examine().Ranges.Where(range => range.History == ownOptions.History)];
         SimulatedBackupFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
@@ -56,18 +56,18 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         {
             RestorePoint point = Find(new RestoreOptions { Target = Target });
             SimulatedBackupFile file = FileOf(point);
-            Require(file.Ledger == site.Ledger || file == newest, $"The newest state is {file.Name}, which this cluster has not saved.");
+            Require(file.Ledger == site.Ledger || file == newest, $"{file.Name} was chosen as the latest backup, but another cluster saved it.");
             bool isUnfinished = !Target.Files.Values.Any(other => other.Name is { IsFull: true } full && full.History == newest.Name!.History);
             Require(
                 file.Index >= newest.Index || (isUnfinished && point.Warning is not null),
-                $"The newest state is {file.Name}, although {newest.Name} was saved later.");
+                $"{file.Name} was chosen as the latest backup, although {newest.Name} was saved later.");
             Compare(point);
         }
         catch (RaftKvException refusal)
         {
             bool listsBoth = refusal.Message.Contains("several clusters", StringComparison.Ordinal)
                 && refusal.Message.Contains(OwnHistoryOptions!.History!, StringComparison.Ordinal);
-            Require((mayBeAmbiguous && listsBoth) || IsCausedByBadFile(refusal), $"Restoring the newest state failed: {refusal.Message}");
+            Require((mayBeAmbiguous && listsBoth) || IsCausedByBadFile(refusal), $"Restoring the latest backup failed: {refusal.Message}");
         }
     }
 
@@ -77,7 +77,8 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         TimeSpan minimumAge = fraction * (BackupSite.Keep - 1) * BackupSite.FullInterval;
         SimulatedBackupFile? deleted = Target.Written.Find(
             file => file.DeletedAt - file.Time < minimumAge && IsRecorded(file) && !HasLostItsChanges(file));
-        Require(deleted is null, $"{deleted?.Name} was deleted {(deleted?.DeletedAt - deleted?.Time)?.TotalSeconds} s after it was saved.");
+        Require(deleted is null, $"{deleted?.Name} was deleted {(deleted?.DeletedAt - deleted?.Time)?.TotalSeconds} s after it was saved, which is "
+            + "earlier than the backup retention allows.");
     }
 
     public RestorePoint Find(RestoreOptions options) =>
@@ -171,7 +172,8 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
             point = Find(options);
             Require(point.Revision == options.Revision, $"Revision {options.Revision} was requested, but revision {point.Revision} was restored.");
             SimulatedBackupFile? last = files.LastOrDefault(file => file.Name!.Revision == options.Revision && IsRecorded(file) && !file.IsOutdated);
-            Require(Target.IsDamaged || !(FileOf(point).Index < last?.Index), $"{point.File} is restored, although {last?.Name} was saved later.");
+            Require(Target.IsDamaged || !(FileOf(point).Index < last?.Index),
+                $"{point.File} was restored, although {last?.Name} is a newer backup of the same revision.");
             Compare(point);
         }
         catch (RaftKvException refusal)

@@ -152,7 +152,10 @@ internal sealed class RestoredCluster : IDisposable
     {
         BackupHistory history = new BackupListing([.. Site.Target.Files.Keys]).GetHistory(last.History);
         if (history.Ancestry(last).Last().Parent == 0 && !history.FullsBefore(last).Any())
-            throw new SimulationException($"Restore: the backups are reported as healthy, but no full backup leads to {last}.");
+        {
+            throw new SimulationException(
+                $"Restore: the backups are reported as healthy, but the backup chain that ends with {last} has no full backup.");
+        }
     }
 
     private static Dictionary<string, byte[]> FilesOf(SimulatedDisk disk) => disk.Files().ToDictionary(static path => path, disk.ReadFile);

@@ -35,7 +35,10 @@ internal sealed class SimulatedBackupKeys(string? mode)
                 continue;
             using DecryptingStream content = new(new MemoryStream(file.Bytes), name, Open());
             if (content.KeyId != state.KeyId)
-                throw new SimulationException($"Restore: the newest state needs {name}, which is not encrypted with the current key.");
+            {
+                throw new SimulationException(
+                    $"Restore: backup file {name} is part of the latest backup chain, but is not encrypted with the current encryption key.");
+            }
         }
     }
 }

@@ -57,7 +57,7 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
     private void Throttle()
     {
         if (random.Chance(0.1))
-            throw new IOException("The target throttles the restore.");
+            throw new IOException("The simulated backup target is throttling the restore's requests.");
     }
 
     private sealed class Download(byte[] bytes, bool canSeek, Action? fault) : MemoryStream(bytes, writable: false)

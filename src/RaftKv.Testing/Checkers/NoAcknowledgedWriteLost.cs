@@ -27,7 +27,7 @@ public sealed class NoAcknowledgedWriteLost : IHistoryChecker
         }
         violations.AddRange(history.Events.OfType<MemberState>().GroupBy(state => state.Actor).Select(states => states.Last())
             .Where(state => state.Revision < log.Last)
-            .Select(state => $"{state.Actor} ended at revision {state.Revision}, but {log.Last} was delivered."));
+            .Select(state => $"{state.Actor} ended at revision {state.Revision}, but a watch received revision {log.Last}."));
         long acknowledged = history.Calls.Max(call => call.Answer?.Revision) ?? 0;
         violations.AddRange(history.Events.OfType<MemberState>().GroupBy(state => state.Actor).Select(states => states.Last())
             .Where(state => state.Revision < acknowledged)

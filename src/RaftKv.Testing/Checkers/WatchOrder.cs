@@ -26,8 +26,8 @@ public sealed class WatchOrder : IHistoryChecker
                     next[started.Actor] = started.FromRevision;
                     break;
                 case WatchRefused refused when refused.CompactedRevision <= next.GetValueOrDefault(refused.Actor):
-                    violations.Add($"{refused.Actor} was told that {next[refused.Actor]} is compacted, "
-                        + $"but the store was only compacted up to {refused.CompactedRevision}.");
+                    violations.Add($"{refused.Actor} was told that revision {next[refused.Actor]} is compacted, but the store was only compacted up "
+                        + $"to {refused.CompactedRevision}.");
                     break;
                 case WatchDelivered delivered:
                     CheckDelivery(delivered, next, log, violations);
@@ -59,13 +59,13 @@ public sealed class WatchOrder : IHistoryChecker
             }
             if (log[revision] is { } known && !IsSame(known.Changes, changes, start, end))
             {
-                violations.Add($"{watch} saw revision {revision} as {string.Join(' ', changes.Take(start..end))}, "
-                    + $"but {known.Watch} as {string.Join(' ', known.Changes)}.");
+                violations.Add($"{watch} saw revision {revision} as {string.Join(' ', changes.Take(start..end))}, but {known.Watch} saw it as "
+                    + $"{string.Join(' ', known.Changes)}.");
             }
             expected = Math.Max(expected, revision + 1);
         }
         if (delivered.Through < expected - 1)
-            violations.Add($"{watch} was given revision {expected - 1} in a batch that ends with {delivered.Through}.");
+            violations.Add($"{watch} was given revision {expected - 1} in a batch that claims to end at revision {delivered.Through}.");
         for (; expected <= delivered.Through; expected++)
         {
             if (log[expected] is { } missed)

@@ -60,5 +60,5 @@ internal static class HistoryToken
     }
 
     /// <summary>Decodes a key, which must not be null.</summary>
-    public static string Key(string token) => Read(token) ?? throw new FormatException("A key is missing.");
+    public static string Key(string token) => Read(token) ?? throw new FormatException("A key is missing in the history text.");
 }

@@ -48,7 +48,7 @@ public static class LogStoreConformance
         using (harness)
         {
             if (!Cases.TryGetValue(name, out Func<ModelComparison, LogStoreHarness, bool>? run))
-                throw new ArgumentException($"There is no case {name}; use one of {nameof(Names)}.", nameof(name));
+                throw new ArgumentException($"There is no case {name}; use one of the test case names in {nameof(Names)}.", nameof(name));
             try
             {
                 using ModelComparison model = new(harness);

@@ -132,11 +132,11 @@ internal sealed class LivenessPhase(
             if (run.Cluster.NowMicros > deadline)
             {
                 string states = string.Join(", ", run.Cluster.Nodes.Select(node => $"{node.Id}: {DescribeNode(node)}"));
-                throw new SimulationException($"Seed {scenario.Seed}: {subject} makes no progress within "
-                    + $"{LivenessMicrosMax / 1_000_000} s of virtual time; served by {string.Join(' ', served)}; "
-                    + $"{(atlas.IsChanging ? "the membership changes; " : "")}"
-                    + $"{(workload.WaitingFor is { } awaited ? $"waiting for {awaited}; " : "")}"
-                    + $"members {run.Cluster.Leader?.Driver?.Status.Configuration}; damaged {atlas.Description}; {states}");
+                throw new SimulationException($"Seed {scenario.Seed}: {subject} makes no progress within {LivenessMicrosMax / 1_000_000} s of "
+                    + $"virtual time. Members that served a request: [{string.Join(' ', served)}]. "
+                    + $"{(atlas.IsChanging ? "A membership change is in progress. " : "")}"
+                    + $"{(workload.WaitingFor is { } awaited ? $"The workload is waiting for {awaited}. " : "")}Leader's configuration: "
+                    + $"{run.Cluster.Leader?.Driver?.Status.Configuration}. Injected damage: {atlas.Description}. Status of each member: {states}");
             }
             run.Run(ScenarioRun.PollMicros);
             foreach (SimulatedNode node in run.Cluster.Nodes)

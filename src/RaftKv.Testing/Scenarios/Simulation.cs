@@ -64,7 +64,10 @@ public sealed class Simulation(Func<Workload> workload)
                 CultureInfo.InvariantCulture, $"Seed {seed} failed: {failure}\nThe shortest failing scenario:\n{shrunk}"));
         }
         if (undecided > 1 + ((last - first) / RunsPerUndecided))
-            throw new SimulationException($"The checks of {undecided} runs reached their limit without a verdict, so these runs prove nothing.");
+        {
+            throw new SimulationException(
+                $"The checks of {undecided} runs reached their search limit without a verdict, so these runs prove nothing.");
+        }
     }
 
     /// <summary>Removes steps from a failing scenario for as long as it still fails.</summary>

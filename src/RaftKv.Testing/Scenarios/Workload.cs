@@ -31,7 +31,7 @@ public abstract class Workload
     /// <remarks>Scenarios upgrade members from the oldest format to the newest. <see cref="Command.Format"/> is always within this range.</remarks>
     protected virtual int FormatMax => FormatMin;
 
-    private ScenarioRun Run => _run ?? throw new InvalidOperationException("The workload is not part of a run yet.");
+    private ScenarioRun Run => _run ?? throw new InvalidOperationException("The workload was used before a simulation run started it.");
 
     /// <summary>Opens a member's machine in its directory; called at every start of the member.</summary>
     public abstract IStateMachine Open(NodeId member, IStorageDirectory directory);

@@ -87,7 +87,7 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
             _isCheckSuspended |= !workload.AreAllTrusted;
             bool expiredEarly = error is RaftKvException { Error: RaftKvError.LeaseNotFound } && workload.Now < ValidUntil && !_isCheckSuspended;
             bool isExpected = !trust.IsTrusted || (error is RaftKvException or ObjectDisposedException && !expiredEarly);
-            return isExpected ? false : throw new SimulationException($"Lease {id} was refused: {error}");
+            return isExpected ? false : throw new SimulationException($"A request for lease {id} failed unexpectedly: {error}");
         }
         if (!trust.IsTrusted)
             return false;

@@ -84,6 +84,6 @@ internal sealed class LeaseLock(KeyValueWorkload workload, string name, long id,
             return trust.IsTrusted ? await response.ConfigureAwait(false) : null;
         Exception error = response.Exception!.GetBaseException();
         bool isExpected = !trust.IsTrusted || error is RaftKvException or ObjectDisposedException;
-        return isExpected ? null : throw new SimulationException($"Lock {name} was refused: {error}");
+        return isExpected ? null : throw new SimulationException($"A request for lock {name} failed unexpectedly: {error}");
     }
 }

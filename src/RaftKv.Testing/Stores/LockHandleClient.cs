@@ -93,7 +93,10 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         {
             long last = long.Parse(Encoding.UTF8.GetString(before.Value.Span), CultureInfo.InvariantCulture);
             if (last > Token)
-                throw new SimulationException($"The holder of lock {name} with token {token} wrote after the one with token {last}.");
+            {
+                throw new SimulationException(
+                    $"The holder of lock {name} with the outdated fencing token {token} wrote after the holder with token {last}.");
+            }
         }
     }
 
@@ -116,7 +119,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         Exception error = response.Exception!.GetBaseException();
         return error is RaftKvException or ObjectDisposedException
             ? null
-            : throw new SimulationException($"Lock {name} was refused: {error}");
+            : throw new SimulationException($"A request for lock {name} failed unexpectedly: {error}");
     }
 
     // Suspends the checks if the lock's assumptions fail: the clocks differ too much, or a diverged leader may expire the lease.

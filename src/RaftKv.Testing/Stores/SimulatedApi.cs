@@ -79,7 +79,7 @@ internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
         Status? status = ErrorMap.Translate(failure, isRead: request is RangeRequest);
         // No run fills the default session table, so no session may have been evicted.
         if (status?.Detail == WriteStatuses.NoSession && !workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions) && !workload.HasEverDiverged)
-            FailRun("A session is unknown although the table has room for all sessions.");
+            FailRun("A write session was reported as unknown, although the session table is too large to have evicted it.");
         if (status is null && (failure is SimulationException || !workload.HasEverDiverged))
             FailRun($"A remote call failed: {failure}");
         return status ?? new Status(StatusCode.Unknown, failure.Message);

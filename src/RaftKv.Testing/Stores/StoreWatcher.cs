@@ -58,7 +58,10 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
         catch (CompactedException compacted)
         {
             if (keepsUp && transfers == store.Objects.Signal.Restarts)
-                throw new SimulationException($"Watch {name} kept up, but the compaction of revision {compacted.CompactedRevision} ended it.");
+            {
+                throw new SimulationException(
+                    $"Watch {name} was canceled by the compaction of revision {compacted.CompactedRevision}, although the watch was not lagging.");
+            }
             workload.Record(at => new WatchRefused(at, name, compacted.CompactedRevision));
             NextRevision = compacted.CompactedRevision + 1;
         }

@@ -42,7 +42,10 @@ internal sealed class ClusterChecks
             return;
         }
         if (recorded.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(recorded.Payload))
-            throw new SimulationException($"Member {member} applied a command at {command.Position} that differs from the one applied there before.");
+        {
+            throw new SimulationException(
+                $"Member {member} applied a command at {command.Position} that differs from the command applied earlier at the same log position.");
+        }
     }
 
     /// <summary>State Machine Safety for an <see cref="ExtraGroup"/>: whether the same number of commands has always given this hash.</summary>
@@ -110,7 +113,7 @@ internal sealed class ClusterChecks
         if (core.Term < before.Term || core.Commit < before.Commit)
         {
             throw new SimulationException(
-                $"Member {node.Id} went back from term {before.Term}, commit {before.Commit} to {core.Term}, {core.Commit}.");
+                $"Member {node.Id} went back from term {before.Term}, commit {before.Commit} to term {core.Term}, commit {core.Commit}.");
         }
         _lastProgress[slot] = (core.Term, core.Commit);
     }

@@ -27,7 +27,10 @@ internal static class DurableBeforeSendCheck
             _ => stored.VotedFor == message.To,
         });
         if (!isDurable)
-            throw new SimulationException($"Member {message.From} sent a {message.Kind} in term {message.Term} before it was durable.");
+        {
+            throw new SimulationException(
+                $"Member {message.From} sent a {message.Kind} in term {message.Term} before the state that the message depends on was durable.");
+        }
     }
 
     /// <summary>Returns the number under which a log stores a group, and the group's durable state.</summary>

@@ -41,14 +41,14 @@ internal sealed class ExtraGroup
         _machine = new HashChainMachine((count, hash) =>
         {
             if (!node.Disk.IsOff && !cluster.Checks.MatchesRecordedHash(id, disk, count, hash))
-                Fail(id, $"has a state after {count} commands that differs from the state recorded for those commands");
+                Fail(id, $"has diverged: after {count} commands, its state differs from the state recorded earlier for the same commands");
         })
         { CheckpointBytes = _profile.CheckpointBytes };
         int openings = 0;
         _parts = new GroupParts(id, _profile.IsLocal ? [node.Id] : options.AllMembers(), options, host, host.MachineFactory(id, _ =>
         {
             if (++openings > 1)
-                Fail(id, "finds its checkpoint damaged, although no fault has damaged it");
+                Fail(id, "has a corrupt checkpoint, and the simulation did not cause the corruption");
             return _machine;
         }), ownsHost: false);
     }

@@ -68,7 +68,7 @@ internal sealed class SimulatedLogStore : ILogStore
             WriteAheadLog.Create(store, identity);
         WriteAheadLog log = WriteAheadLog.OpenExisting(store, root)!;
         return store._hasLostFlushes && log.Recovery.Damage.Count == 0
-            ? throw new SimulationException("A log store has lost flushes that it had acknowledged, and the member has not noticed.")
+            ? throw new SimulationException("The member did not detect that its log store had lost flushed writes.")
             : log;
     }
 

@@ -166,11 +166,12 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     {
         bool isEvicted = result.Status == StoreStatus.SessionForgotten;
         if (isEvicted && mayHaveRun)
-            throw UnknownOutcome("The write was retried in a session that the members do not know; it may have happened.", null);
+            throw UnknownOutcome("The write cannot be retried safely, because the cluster no longer has its session; it may have happened.", null);
         if (result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unknown }
             && Decode(payload) is OperationCommand run && !TransactionWrites.AlwaysWrites(run.Operation))
         {
-            throw TooLarge("The transaction has run, but its response was too large to keep; it may have taken either branch.", WriteOutcome.Unknown);
+            throw TooLarge("The transaction has run, but its response was too large to keep; the transaction may have taken either branch.",
+                WriteOutcome.Unknown);
         }
         if (hasCallerStamp || !(isEvicted || result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unchanged }))
             return true;
@@ -228,7 +229,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         StoreStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
         StoreStatus.AnswerTooLarge => throw TooLarge($"The response would be larger than {ResponseSize.BytesMax} bytes; nothing was changed."),
         StoreStatus.AppliedUnanswered when result.Effect == WriteEffect.Unchanged => throw TooLarge(
-            "The write has changed nothing, and its response was too large to keep.",
+            "The write has changed nothing. Its response is unavailable, because it was too large to keep.",
             inner: Refusal(RaftKvError.Busy, "Send it again as a new write.")),
         StoreStatus.AppliedUnanswered => throw TooLarge("The write has happened, but its response was too large to keep.", WriteOutcome.Applied),
         StoreStatus.GivenUp => throw new RaftKvException(

@@ -56,7 +56,8 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
     }
 
     public static RaftKvException Refusal(AlarmKind kind) => kind == AlarmKind.Corrupt
-        ? new("The members hold different states, and no majority agrees. Puts and new leases are rejected until that is resolved.",
+        ? new(
+            "The members hold different states, and no majority agrees on which is correct. Puts and new leases are rejected until that is resolved.",
             WriteOutcome.NotApplied) { Error = RaftKvError.Storage }
         : new("The store has reached its quota, so puts and new leases are rejected. Delete keys and compact, or raise StoreBytesMax.",
             WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };

@@ -74,8 +74,8 @@ internal sealed class DecryptingStream : SequentialStream
     }
 
     private RaftKvException MissingKey(string subject, BackupKeys keys) => new(
-        $"{subject} is encrypted with {keys.DescribeMissing(KeyId)}. Set the file's key as BackupEncryptionKey or PreviousBackupEncryptionKey "
-        + "(--backup-encryption-key-file, --previous-backup-encryption-key-file).",
+        $"{subject} is encrypted with {keys.DescribeMissing(KeyId)}. Set the key that encrypted the file as BackupEncryptionKey or "
+        + "PreviousBackupEncryptionKey (--backup-encryption-key-file, --previous-backup-encryption-key-file).",
         WriteOutcome.NotApplied)
     { Error = RaftKvError.Storage };
 

@@ -26,7 +26,7 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     {
         DroppedKey = key,
         Reason = (key is null
-            ? $"Revision {revision} has been compacted, or a value in the range was dropped from it"
+            ? $"Revision {revision} has been compacted, or a value in the range was dropped from the history"
             : $"The value of '{key}' at revision {revision} was dropped from the history") + " (DropOldValuesAsync). Read the current revision.",
     };
 
@@ -35,7 +35,7 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     /// </summary>
     internal static CompactedException TooLarge(long revision, long bytesMax) => new(revision, revision + 1)
     {
-        Reason = $"The changes of revision {revision} exceed the {bytesMax} bytes that MemoryBudgetBytes allows for them. "
-            + "Read the range again, and watch from its revision.",
+        Reason = $"The changes of revision {revision} exceed the {bytesMax} bytes that MemoryBudgetBytes allows for them. Read the range again, and "
+            + "watch from the revision of that read.",
     };
 }

@@ -139,8 +139,8 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
         if (size > budget)
         {
             throw new InvalidRequestException(RequestError.TooManyOperations,
-                $"A transaction and its enclosing transactions may have {transactionOperationsMax} comparisons or operations per branch " +
-                $"(option TransactionOperationsMax); this one has {transactionOperationsMax - budget + size}.");
+                $"A transaction and its enclosing transactions may have at most {transactionOperationsMax} comparisons or operations per branch "
+                + $"(option TransactionOperationsMax); this one has {transactionOperationsMax - budget + size}.");
         }
         foreach (Compare compare in transaction.Compares)
             CheckRange(compare.Keys);

@@ -125,7 +125,7 @@ internal sealed class WriteSet
         if (isWrittenTwice)
         {
             throw new InvalidRequestException(RequestError.DuplicateKey,
-                $"The transaction could write the key '{Encoding.UTF8.GetString(key.Span)}' twice.");
+                $"The transaction could write the key '{Encoding.UTF8.GetString(key.Span)}' twice, which is not allowed.");
         }
     }
 }

@@ -24,7 +24,7 @@ internal static class KeyCommandSteps
             (["list", "a/", "--values", "--limit=1"], 0, "a/1\ttwo\\x0alines"),
             (["list", "b", "-o", "json"], 0, """{"keys":[{"keyBase64":"Ygr/","createRevision":4,"modRevision":4,"version":1}]}"""),
             (["delete", "a/", "--prefix"], 1, "This deletes 2 keys beginning with 'a/'. Add --yes to continue; nothing was changed."),
-            (["delete", "", "--prefix", "--yes"], 1, "The key is empty. To delete all keys, delete each of their prefixes."),
+            (["delete", "", "--prefix", "--yes"], 1, "The key is empty. To delete all keys, run the command once for each key prefix."),
             (["delete", "a/1", "--yes"], 0, "Deleted 1 key at revision 6."),
             (["delete", "b", "--prefix", "-y", "-o", "json"], 0, """{"deleted":1,"revision":7}"""),
             (["compact", "7", "--yes"], 0, "History is kept from revision 7 on."),

@@ -239,7 +239,7 @@ public sealed class FormatTests
             SimulatedNode older = cluster.Nodes[0];
             Restart(cluster, older, new LogFormatRange(new LogFormat(1, 4), new LogFormat(1, 5)));
             Assert.Contains(
-                "an earlier build that supports 1.3 and a newer format", older.Driver!.StopReason!.Message, StringComparison.Ordinal);
+                "an earlier build that supports both 1.3 and a newer format", older.Driver!.StopReason!.Message, StringComparison.Ordinal);
         }
     }
 

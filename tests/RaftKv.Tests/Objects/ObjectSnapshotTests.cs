@@ -191,8 +191,8 @@ public sealed class ObjectSnapshotTests
     });
 
     [Theory]
-    [InlineData("s", "Keys of the object's snapshot were deleted")]
-    [InlineData("e", "Some of the object's keys are missing")]
+    [InlineData("s", "keys of its snapshot were deleted")]
+    [InlineData("e", "some of its keys are missing")]
     public void Deleted_object_keys_stop_a_new_replica_until_a_running_replica_writes_a_snapshot(string kind, string reason) =>
         SimulatedMember.Run(async member =>
         {

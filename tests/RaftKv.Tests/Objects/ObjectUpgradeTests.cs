@@ -140,7 +140,8 @@ public sealed partial class ObjectUpgradeTests
 
         Assert.Contains("Renumbered.Last is numbered differently", renumbered.Message, StringComparison.Ordinal);
         Assert.Contains("(Paid = 1)", renumbered.Message, StringComparison.Ordinal);
-        Assert.Contains("Renamed.Sold, which this build does not have. If the property was renamed", renamed.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "Renamed.Sold, a property that this build does not have. If the property was renamed", renamed.Message, StringComparison.Ordinal);
         Run(old.ExecuteAsync(new Sell1(1)));
         Run(old.SnapshotAsync());
     }

@@ -45,8 +45,9 @@ internal static class MisspellingCheck
                 skipped, name => SettingLetters(name) is var actual && (IsSimilar(actual, expected) || IsSimilar($"{actual}FILE", expected)))
                 is { } found)
             {
-                throw new SettingsException($"{found} would be ignored, so the server would run without that backup encryption key; put the key in "
-                    + $"a file and give its path as {(values.File is null ? $"--{flag} or {Flag.Variable(flag)}" : $"{flag} in {values.File}")}");
+                throw new SettingsException($"{found} would be ignored, because the server reads backup encryption keys only from files that its "
+                    + "settings name; put the key in a file and give its path as "
+                    + $"{(values.File is null ? $"--{flag} or {Flag.Variable(flag)}" : $"{flag} in {values.File}")}");
             }
         }
     }

@@ -277,7 +277,8 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         ChangeError.WitnessHoldsNoData =>
             "A witness has no data, so its role cannot change. Remove it, and add a member with an empty directory and a new ID.",
         ChangeError.HoldsData =>
-            "The member stores data that others may lack. Remove it, and add a witness with an empty directory and a new ID.",
+            "The member cannot become a witness, because it stores data that others may lack. Remove it, and add a witness with an empty directory "
+            + "and a new ID.",
         ChangeError.FormatNotSpoken => "The member's build does not support the active log format. Install a build that does.",
         _ => $"The membership change is invalid: {error}.",
     };

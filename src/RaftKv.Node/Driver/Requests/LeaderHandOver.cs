@@ -115,7 +115,10 @@ internal sealed class LeaderHandOver(NodeDriverOptions options)
         if (target == options.Self)
             return Failure(RaftKvError.InvalidTarget, $"Member {target} is already the leader.", core.Leader);
         if (target is { } requested && !MayLead(core.Status, requested))
-            return Failure(RaftKvError.InvalidTarget, $"Member {requested} is not a voter that can be the leader.", core.Leader);
+        {
+            return Failure(RaftKvError.InvalidTarget,
+                $"Member {requested} cannot become the leader, because it is not a voter that stores data.", core.Leader);
+        }
         if (target is not null && _requests.Count > 0 && target != _requestedTarget)
             return Failure(RaftKvError.Busy, "A leadership transfer is already in progress.", core.Leader);
         return null;

@@ -146,7 +146,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         ProposalInput[] sent = [.. _sent.Values];
         foreach (ProposalInput proposal in sent.OrderBy(proposal => proposal.RequestId))
         {
-            const string message = "This member installed a snapshot from another member, which may include the write.";
+            const string message = "The write's outcome is unknown, because this member installed a snapshot that may or may not include the write.";
             Fail(proposal, RaftKvError.Timeout, message, WriteOutcome.Unknown, leader);
         }
     }

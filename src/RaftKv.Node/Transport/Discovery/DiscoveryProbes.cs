@@ -66,5 +66,5 @@ internal sealed class DiscoveryProbes(TcpTransportOptions options, Connector con
 
     private string OwnAddress(PeerConnection connection) => options.Address.Length > 0 ? options.Address
         : connection.LocalAddress is { } localAddress && MemberEndPoint.IsValid(localAddress) ? MemberEndPoint.Format(localAddress)
-        : throw new IOException("this replica does not know its own address: set Address, or OwnAddress on its connections");
+        : throw new IOException("this replica does not know its own address: set Address, or OwnAddress on its connection provider");
 }

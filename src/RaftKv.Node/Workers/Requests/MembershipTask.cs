@@ -30,6 +30,9 @@ internal sealed class MembershipTask(MembershipChange change) : MembershipInput(
         post(transfer);
         NodeId leader = await transfer.Task.InPlace();
         if (leader != target)
-            throw new RaftKvException($"Member {leader} was elected instead.", WriteOutcome.NotApplied, leader) { Error = RaftKvError.NotLeader };
+        {
+            throw new RaftKvException(
+                $"Member {leader} was elected instead of the requested member.", WriteOutcome.NotApplied, leader) { Error = RaftKvError.NotLeader };
+        }
     }
 }

@@ -163,8 +163,8 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
     void INodeObserver.StateDamaged(LogPosition position, string damage) => NodeLog.StateDamaged(logger, self, group, position, damage);
 
     void INodeObserver.DamageReported(string damage, bool isRebuilt) => NodeLog.DamageReported(logger, self, group, damage, isRebuilt
-        ? "It rejects requests until it is rebuilt from another member's"
-        : "No other voter can replace it, so reads of the damaged part fail. Add a voter, restore a backup, or salvage the file");
+        ? "The member rejects requests until its state is rebuilt from another member"
+        : "No other voter can supply an intact copy, so reads of the damaged part fail. Add a voter, restore a backup, or salvage the file");
 
     void INodeObserver.StateRebuilt(LogPosition position)
     {

@@ -126,6 +126,6 @@ internal readonly ref struct VersionRecord
                 return (long)number;
             }
         }
-        throw new InvariantViolationException("a varint in a record must not be longer than ten bytes");
+        throw new InvariantViolationException("a varint in a record is longer than the limit of ten bytes");
     }
 }

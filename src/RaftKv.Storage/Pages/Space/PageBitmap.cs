@@ -96,7 +96,7 @@ internal sealed class PageBitmap
             Clear(_lowest);
             return _lowest;
         }
-        throw new InvariantViolationException("the bitmap's count must equal the number of its set bits");
+        throw new InvariantViolationException("The page bitmap is inconsistent: its count differs from the number of bits that are set.");
     }
 
     /// <summary>Clears the first run of set bits that ends below page <paramref name="before"/>. Returns its first page, or 0 for none.</summary>

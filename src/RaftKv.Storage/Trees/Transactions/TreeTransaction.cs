@@ -96,7 +96,10 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     public void ThrowIfChangeFailed()
     {
         if (_isChangeIncomplete)
-            throw new InvalidOperationException("A change of this transaction failed halfway; dispose the transaction and begin another one.");
+        {
+            throw new InvalidOperationException(
+                "An earlier write in this transaction failed halfway; dispose the transaction and begin another one.");
+        }
     }
 
     public NodePage NewPage(out PagePointer pointer)

@@ -37,7 +37,8 @@ internal sealed class LogStoreScanner(GuardedLogStore store)
             return;
         _hasLostFlushes = true;
         _doubtfulGroups.AddRange(groups);
-        string description = $"its last {lost} of the {mark.Flushes} flushes that {mark.Path} records are lost; deleting that file accepts the loss";
+        string description = $"its last {lost} of the {mark.Flushes} flushes that {mark.Path} records are lost; to continue without them, delete "
+            + "that file";
         _damage.Add(new WalDamage(WalDamageKind.Records, store.Name, 0, 0, description, [], LossIsKnown: false));
     }
 

@@ -189,7 +189,7 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         else if (ticks == 0)
         {
             throw new SimulationException(
-                $"Member {node.Id} keeps running with an older copy of its disk, although leader {leader.Id} has detected the rollback.");
+                $"Member {node.Id} did not stop after leader {leader.Id} detected that the member's disk was replaced with an older copy.");
         }
         else
             ScheduleRollbackCheck(node, acknowledged, leader, term, ticks - 1);

@@ -46,12 +46,14 @@ internal sealed class MemberFailureCheck(SimulatedCluster cluster, FaultAtlas at
                 break;
             case StateVerdict.Diverged when !atlas.IsDamaged(node.Id):
                 throw new SimulationException(
-                    $"Member {node.Id} was told that its state differs from the majority's, but no fault has changed that state.");
+                    $"Member {node.Id} was told that its state differs from the majority's, although the simulation injected no fault into it. Check "
+                    + "that the state machine is deterministic.");
             case StateVerdict.Damaged when !atlas.IsDamaged(node.Id):
-                throw new SimulationException($"Member {node.Id} has found damage in its state, but no fault has damaged it.");
+                throw new SimulationException($"Member {node.Id} reported corrupt state that the simulation did not cause. Look for a bug in how the "
+                    + "state is stored or verified.");
             case StateVerdict.Disputed when !atlas.MayBeDisputed:
-                throw new SimulationException($"Leader {node.Id} of {node.Driver!.Status.Configuration} cannot determine the correct state, "
-                    + $"although a majority has it. Damaged members: {atlas.Description}.");
+                throw new SimulationException($"Leader {node.Id} of {node.Driver!.Status.Configuration} found no majority with identical state, "
+                    + $"although a majority of the members is undamaged. Members with injected damage: {atlas.Description}.");
             default:
                 break;
         }

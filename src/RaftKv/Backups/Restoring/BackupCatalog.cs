@@ -45,8 +45,9 @@ internal sealed class BackupCatalog(BackupReader reader)
             if (plans.Length > 0 && history != lineage[0] && options.Revision > _listing.SharedRevision(history))
             {
                 throw RestoreError(
-                    $"Revision {options.Revision} exists only in the abandoned history {BackupName.Describe(history.Id)}, and may refer to "
-                    + $"a different write in its successor {BackupName.Describe(lineage[0].Id)}. To restore it, specify the abandoned history.");
+                    $"Revision {options.Revision} exists only in the abandoned history {BackupName.Describe(history.Id)}, and the newer backup "
+                    + $"history {BackupName.Describe(lineage[0].Id)} may reuse that number for a different write. To restore the revision, specify "
+                    + "the abandoned history (--history, or Restore:History).");
             }
             if (plans.FirstOrDefault(static plan => plan.Fulls.Any()) is { } plan)
                 return RequireOneBranch(plan);
@@ -66,7 +67,8 @@ internal sealed class BackupCatalog(BackupReader reader)
         _listing.GetHistory(last.History) is var found && found.Contains(last) && new RestorePlan(found, last, revision, newest) is var plan
             && plan.Fulls.Any()
             ? plan with { Predecessors = [.. _listing.Lineage(found).Skip(1)], Successors = _listing.Successors(found) }
-            : throw RestoreError($"The cluster has begun to restore {last}, but {reader} lacks that file or one before it.");
+            : throw RestoreError(
+                $"The restore of {last} cannot be resumed, because {reader} lacks that file or an earlier file of its backup chain.");
 
     // Returns the best candidate first. Several files may end at one revision, because leases and records change without a new revision. The last of
     // those files wins.

@@ -57,8 +57,8 @@ internal sealed class BootstrapRestore(
             if (progress is not null && progress.Revision != view.Revision)
             {
                 throw BackupCatalog.RestoreError(
-                    "A member without the setting Restore has written during the restore. "
-                    + "Set it on all members, and restart them with empty directories.");
+                    "The restore failed, because a member without the setting Restore wrote to the store before it finished. Set Restore on all "
+                    + "members, and restart them with empty directories.");
             }
             return progress is not null || (options.Restore is not null && view.Revision == 1);
         }
@@ -101,12 +101,16 @@ internal sealed class BootstrapRestore(
             if (options.Restore is not { } restore)
             {
                 throw BackupCatalog.RestoreError(
-                    "The cluster is only partially restored. Set Restore to its previous value, or restart all members with empty directories.");
+                    "The cluster is only partially restored, and the setting Restore was removed. Set Restore to its previous value, or restart all "
+                    + "members with empty directories.");
             }
             if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
                 await RestoreAsync(restore, progress is null ? null : RestorePosition.Decode(progress)).InPlace();
             else if (!options.ActivatesFormats)
-                throw BackupCatalog.RestoreError("Restore needs the newest format: bootstrap the cluster with ActivatesFormats enabled.");
+            {
+                throw BackupCatalog.RestoreError("The backup cannot be restored, because the newest data format is not active: bootstrap the cluster "
+                    + "with ActivatesFormats enabled.");
+            }
         }
         catch (RaftKvException transient) when (transient.Error != RaftKvError.Storage)
         {
@@ -267,7 +271,8 @@ internal sealed class BootstrapRestore(
             return true;
         if (progress is null || (progress.Offset == piece.Offset && progress.Source.Span.SequenceEqual(piece.Source.Span)))
             return false;
-        throw new RaftKvException("Another leader has taken over the restore.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+        throw new RaftKvException("This member stopped restoring the backup, because a new leader continues the restore.",
+            WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
     }
 
     private void LogStep(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);

@@ -29,7 +29,7 @@ internal static class PointInTimeSearch
     }
 
     private static RaftKvException AmbiguousTimeError(DateTimeOffset time, BackupName first, BackupName second) => BackupCatalog.RestoreError(
-        $"The state of {BackupName.Describe(time)} is ambiguous, because a member's clock was wrong: revision {first.Revision} is dated "
-        + $"{BackupName.Describe(first.Time)} and revision {second.Revision} is dated {BackupName.Describe(second.Time)}. "
-        + "Restore a revision instead of a time.");
+        $"The restore time {BackupName.Describe(time)} is ambiguous, because a member's clock was wrong: revision {first.Revision} is dated "
+        + $"{BackupName.Describe(first.Time)} and revision {second.Revision} is dated {BackupName.Describe(second.Time)}. Restore a revision instead "
+        + "of a time.");
 }

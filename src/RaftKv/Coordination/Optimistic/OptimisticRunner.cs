@@ -102,7 +102,8 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time, 
 
     public static RaftKvException ConflictTimeoutError(string[] keys) => new(
         $"The transaction conflicted with other writes for {ConflictTimeout}, and nothing was written. It read these keys: "
-        + $"{string.Join(", ", keys.Take(3))}. Its function must write to those keys only through the transaction.",
+        + $"{string.Join(", ", keys.Take(3))}. If its function writes to those keys directly, it conflicts with itself: write only through the "
+        + "transaction.",
         WriteOutcome.NotApplied)
     {
         Error = RaftKvError.Timeout,

@@ -75,8 +75,8 @@ public sealed class QueueItem : Hold
         if (transaction.Failure.Count > 0)
         {
             throw new ArgumentException(
-                "The transaction must not have an Else branch, because a false condition writes nothing. To use one, "
-                + "wrap the transaction in Operation.Nested.", nameof(transaction));
+                "The transaction must not have an Else branch, because a false condition writes nothing. If you need an Else branch, wrap the "
+                + "transaction in Operation.Nested.", nameof(transaction));
         }
         Operation[] removal = [_keys.Items.Delete(Id), _keys.Claims.Delete(Id), _keys.DeleteRecords(Id)];
         Transaction complete = new(transaction.Compares, [.. removal, .. transaction.Success], []);

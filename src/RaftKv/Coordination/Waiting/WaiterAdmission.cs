@@ -127,7 +127,8 @@ internal sealed class WaiterAdmission(IKeyValueStore store)
             return Outage is null
                 ? State != State.Ended
                 : throw new RaftKvException(
-                    $"The cluster was unavailable for an earlier caller of '{TicketQueue.Name}', so this call was not sent. {Outage.Message}",
+                    $"This call for '{TicketQueue.Name}' was not sent, because the call queued ahead of it found the cluster unavailable. "
+                    + $"{Outage.Message}",
                     WriteOutcome.NotApplied, inner: Outage)
                 { Error = Outage.Error };
         }

@@ -106,12 +106,13 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
     public override void WriteJson(TState state, Stream destination) => JsonSerializer.Serialize(destination, state, contract.FullState);
 
     private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommand command) =>
-        (ICommand<TState>?)JsonSerializer.Deserialize(json, command.Info) ?? throw new JsonException("The command is null.");
+        (ICommand<TState>?)JsonSerializer.Deserialize(json, command.Info) ?? throw new JsonException(
+            "The replicated object's command is the JSON value null.");
 
     private TState Read(StateBytes bytes)
     {
         using Stream json = bytes.Open();
-        return JsonSerializer.Deserialize(json, contract.State) ?? throw new JsonException("The state is null.");
+        return JsonSerializer.Deserialize(json, contract.State) ?? throw new JsonException("The replicated object's state is the JSON value null.");
     }
 
     private JsonCommand Find(ReadOnlySpan<byte> command)

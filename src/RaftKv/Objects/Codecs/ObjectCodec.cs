@@ -40,7 +40,7 @@ internal abstract class ObjectCodec<TState>(Type serializer)
     /// <summary>Writes the state for operators.</summary>
     /// <exception cref="NotSupportedException">The state has no JSON form.</exception>
     public virtual void WriteJson(TState state, Stream destination) =>
-        throw new NotSupportedException($"The state is stored by {serializer.Name}, not as JSON.");
+        throw new NotSupportedException($"The replicated object's state is stored by {serializer.Name}, not as JSON.");
 }
 
 /// <summary>How two states differ.</summary>

@@ -339,7 +339,8 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         call is { Command: not null, IsCompleted: false } && host.Node.Time.GetElapsedTime(call.StartedAt) > host.RequestTimeout * 1.05;
 
     private RaftKvException BusyError() =>
-        new($"Too many commands wait for the object '{keys.Name}'; try again.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+        new($"Too many commands are waiting for the replicated object '{keys.Name}'; try again.",
+            WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
 
     private sealed class SentEntry(long id, List<ObjectCall<TState>> calls)
     {

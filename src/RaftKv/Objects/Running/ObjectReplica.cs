@@ -324,7 +324,7 @@ internal sealed class ObjectReplica<TState>
     {
         if (version > Roster.LatestVersion)
         {
-            throw new NotSupportedException($"Its state was migrated to version {version}, and this build knows only version "
+            throw new NotSupportedException($"The object's state was migrated to version {version}, and this build knows only version "
                 + $"{Roster.LatestVersion}. Deploy a build that has the migration.");
         }
     }
@@ -400,10 +400,10 @@ internal sealed class ObjectReplica<TState>
     {
         CommandPosition position = new(entry.Source!.ModRevision, index);
         InvalidOperationException fault = new(
-            $"The {(entry.Version > 0 ? "migration" : _codec.NameOf(entry.Commands[index].Span))} at {position} throws {thrown.GetType().Name} here, "
-            + "but its caller may have seen it succeed. "
-            + (thrown is OutOfMemoryException ? "Give this replica more memory" : "Start a replica of a build in which it succeeds")
-            + $". If there is none, or to discard the command, run `raftkv objects skip {_keys.Name} {position}`.",
+            $"The {(entry.Version > 0 ? "migration" : _codec.NameOf(entry.Commands[index].Span))} at {position} throws {thrown.GetType().Name} on "
+            + "this replica, but its caller may have seen it succeed. "
+            + (thrown is OutOfMemoryException ? "Give this replica more memory" : "Start a replica of a build in which the command succeeds")
+            + $". If there is no such build, or to discard the command, run `raftkv objects skip {_keys.Name} {position}`.",
             thrown);
         Roster.RecordsFirst |= position.Revision <= _outcomes.RecordedRevision;
         _stall.Begin(entry.Source, index, fault);

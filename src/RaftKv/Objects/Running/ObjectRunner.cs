@@ -147,7 +147,8 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         catch (Exception failure)
         {
             // No failure of the object or its serializer may keep the store from closing.
-            ObjectLog.Warned(host.Logger, $"The object '{keys.Name}' stored no snapshot before it stopped, so its commands are kept.", failure);
+            ObjectLog.Warned(host.Logger, $"The object '{keys.Name}' stored no snapshot before it stopped, so its commands are kept and will be "
+                + "replayed at the next start.", failure);
         }
     }
 
@@ -234,7 +235,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
             _lastLoadAttempt = (_host.Signal.Revision, _reader.ReadRecoveryStamp(), Volatile.Read(ref _tick));
             _storedHeader = _reader.ReadHeader();
             if (Environment.GetEnvironmentVariable(SuspendVariable)?.Split(',').Contains(_name) == true)
-                throw new NotSupportedException($"It is suspended by {SuspendVariable}. Restart without that variable to run it.");
+                throw new NotSupportedException($"The object is suspended by {SuspendVariable}. Restart without that variable to run it.");
         }
         bool hasChanged = Replica.Advance();
         if (!Replica.IsLoaded)

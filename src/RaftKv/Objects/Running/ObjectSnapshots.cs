@@ -187,7 +187,8 @@ internal sealed class ObjectSnapshots<TState>(
         _orphanCheck ??= (host.Node.Time.GetTimestamp(), 0);
         if (state.TryRebase(checksDeterminism: call is not null, out Exception? failure) is not var (bytes, compare))
         {
-            string warning = $"The state of the object '{keys.Name}' cannot be serialized, so all its commands are kept: {failure!.Message}";
+            string warning = $"The state of the object '{keys.Name}' cannot be serialized, so no snapshot is stored and its commands accumulate: "
+                + $"{failure!.Message}";
             warnings.Set(WarningKind.Serialization, warning, failure);
             return call is null ? null : _ => call.CompleteWith(new InvalidOperationException(warning, failure));
         }
@@ -286,9 +287,9 @@ internal sealed class ObjectSnapshots<TState>(
 
     // Returns why a snapshot by this build would lose data, or null if it would not.
     private string? FindDataLoss() => state.DroppedPaths.Count > 0
-        ? $"The stored state of the object '{keys.Name}' has values for {string.Join(", ", state.DroppedPaths)}, "
-            + "which this build does not have. They are kept, so this replica stores no snapshot and all commands are kept too. "
-            + "Deploy a build with those properties, and clear them in a migration before you remove them."
+        ? $"The stored state of the object '{keys.Name}' has values for {string.Join(", ", state.DroppedPaths)}, which this build does not have. To "
+            + "preserve those values, this replica stores no snapshot, so commands accumulate. Deploy a build with those properties, and clear them "
+            + "in a migration before you remove them."
         : roster.FindWithExtraProperty() is { } other
             ? $"This replica stores no snapshot of the object '{keys.Name}', because the replica on member {other.Declared.Member} has "
                 + $"{other.ExtraProperty} and this build does not. Finish the rollout, or remove that member if it is gone."

@@ -146,8 +146,8 @@ internal sealed class JsonAdapter
         {
             if (dropped is null || stored is null || stored.Since < adapter._newestGeneration)
             {
-                throw new InvalidDataException($"The stored data has a value for {path}, which this build does not have. If the property was "
-                    + $"renamed, give it [JsonPropertyName(\"{_path[^1]}\")]. Otherwise restore the property, or deploy the build that has it.");
+                throw new InvalidDataException($"The stored data has a value for {path}, a property that this build does not have. If the property "
+                    + $"was renamed, give it [JsonPropertyName(\"{_path[^1]}\")]. Otherwise restore the property, or deploy the build that has it.");
             }
             dropped.Add(path);
         }

@@ -69,7 +69,10 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
         SnapshotHeader? header = Header(view);
         ObjectEntry[] entries = EntriesAfter(view, header?.Revision ?? 0);
         if ((header?.Count ?? 0) + entries.Length != (Counter(view)?.Version ?? 0))
-            throw new InvalidDataException($"Some of the object's keys are missing below '{ObjectKeys.Root}{keys.Name}/'. Restore a backup.");
+        {
+            throw new InvalidDataException($"The replicated object '{keys.Name}' cannot be loaded, because some of its keys are missing under the "
+                + $"prefix '{ObjectKeys.Root}{keys.Name}/'. Restore a backup.");
+        }
         return new ObjectChanges
         {
             Revision = view.Revision, Entries = entries, Header = header, IsFullLoad = true, State = header is null ? null : State(view, header),
@@ -164,7 +167,8 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
         StateBytes state = header.IsCompressed ? new StateBytes(chunks).Decompress() : new StateBytes(chunks);
         return header.Hash.Span.SequenceEqual(state.Hash.Span)
             ? state
-            : throw new InvalidDataException($"Keys of the object's snapshot were deleted from {keys.ChunksOf(header.Revision)}. Restore a backup.");
+            : throw new InvalidDataException($"The replicated object '{keys.Name}' cannot be loaded, because keys of its snapshot were deleted from "
+                + $"the range {keys.ChunksOf(header.Revision)}. Restore a backup.");
     }
 
     private static KeyValue[] Pairs(MvccReadTransaction view, KeyRange range, RangeOptions options) =>

@@ -45,8 +45,8 @@ internal static class ObjectValue
     }
 
     public static InvalidDataException UnknownFormatError(ReadOnlyMemory<byte> key) =>
-        new($"The key '{Encoding.UTF8.GetString(key.Span)}' was written by a newer RaftKv, or is not part of a replicated object. Upgrade, "
-            + "or delete that key.");
+        new($"The key '{Encoding.UTF8.GetString(key.Span)}' was written by a newer RaftKv, or is not part of a replicated object. In the first case, "
+            + "upgrade RaftKv. In the second, delete that key.");
 
     private static uint Checksum(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => Crc32C.Compute(Crc32C.Compute(key), value[FrameBytes..]);
 }

@@ -148,7 +148,8 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             if ((await host.TransactAsync(commit).InPlace()).Succeeded)
                 return true;
         }
-        throw new RaftKvException($"The object '{keys.Name}' changed while its snapshot was stored; try again.", WriteOutcome.NotApplied)
+        throw new RaftKvException(
+            $"The replicated object '{keys.Name}' changed while its snapshot was being stored; try again.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Busy,
         };
